@@ -164,8 +164,11 @@ func InspectArchive(r io.Reader) (ArchiveInfo, error) {
 	return info, err
 }
 
-// ReadArchive is InspectArchive that also returns the record.
-func ReadArchive(r io.Reader) (ArchiveInfo, state.State, error) { return readArchive(r, io.Discard) }
+// ReadArchive is InspectArchive that also returns the record, for reading; see state.State.Raised.
+func ReadArchive(r io.Reader) (ArchiveInfo, state.State, error) {
+	info, st, err := readArchive(r, io.Discard)
+	return info, st.Raised(), err
+}
 
 // readArchive decodes an archive and copies its state.bin to w. The copy is unverified until readArchive has returned
 // without an error.

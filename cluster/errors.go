@@ -22,8 +22,7 @@ var (
 	ErrMode     = errors.New("the record is of another mode")    // real or sim
 	// the folder stays in use; delete the archive
 	ErrMoveNotMarked = errors.New("the folder could not be marked as moved")
-	ErrLevel         = error(levelError{}) // upgrade all members first
-	ErrTooLarge      = error(sizeError{})  // use chunks
+	ErrTooLarge      = error(sizeError{}) // use chunks
 	// ErrNoLeader is returned in an error that also matches ErrNotLeader and names the missing members.
 	ErrNoLeader   = error(leadershipError{"the cluster has no leader", false})
 	ErrWrongOwner = errors.New("the folder has another owner") // embedded, or of another member
@@ -52,15 +51,6 @@ func (sizeError) Error() string { return "the command is too large for the log" 
 
 // TooLarge lets other packages recognize the error without importing this one.
 func (sizeError) TooLarge() bool { return true }
-
-// levelError is an error that upgrading all members resolves.
-type levelError struct{}
-
-// Error implements error.
-func (levelError) Error() string { return "not every member supports the required feature level" }
-
-// MemberTooOld lets other packages recognize the error without importing this one.
-func (levelError) MemberTooOld() bool { return true }
 
 // noLeaderError explains why no leader can be elected.
 type noLeaderError struct{ reason string }

@@ -240,6 +240,24 @@ func (n *Node) raiseLevel(ctx context.Context, level uint32) error {
 	return nil
 }
 
+// AwaitFloor waits until there is a record, and the members have raised it to state.Floor. Nothing else can be written
+// to it before.
+func (n *Node) AwaitFloor(ctx context.Context) error {
+	for {
+		changes := n.Changes()
+		if n.State().Level >= state.Floor {
+			return nil
+		}
+		select {
+		case <-changes:
+		case <-n.down:
+			return n.Err()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
 // supportedLevel returns the highest state level that this node supports.
 func (n *Node) supportedLevel() uint32 {
 	if n.member != nil && n.member.level != 0 {

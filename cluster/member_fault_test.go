@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -208,6 +210,32 @@ func TestRollingUpgrade(t *testing.T) {
 		if err := n.Err(); !errors.Is(err, ErrRefused) {
 			t.Errorf("an old newcomer: %v", err)
 		}
+	})
+}
+
+// Members that are older than the previous release keep the record below the floor, where it takes no command.
+func TestRecordBelowTheFloorTakesNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		g.options = func(o *Options) { o.level = state.Floor - 1 }
+		g.bootstrap("a", "b", "c")
+		g.options = nil
+		for _, id := range []string{"a", "b"} {
+			g.leave(id)
+			g.start(id)
+		}
+		g.kill("c")
+		n := g.leader()
+		wait, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := n.Propose(t.Context(), inventory(1)); !errors.As(err, new(*state.LevelError)) || n.AwaitFloor(wait) == nil {
+			t.Fatalf("at level %d: %v", n.State().Level, err)
+		}
+		if err := errors.Join(n.RemoveMember(t.Context(), "c"), n.AwaitFloor(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		propose(t, n, inventory(1))
 	})
 }
 

@@ -14,7 +14,8 @@ import (
 const maxEntry = 512 << 10
 
 // Propose appends a command to the log and returns its result, which may be a refusal, once it is durable and applied.
-// After any error, including one from ctx, the outcome is unknown and the caller must check State.
+// A command that not every member knows gets a state.LevelError. After any other error,
+// including one from ctx, the outcome is unknown and the caller must check State.
 func (n *Node) Propose(ctx context.Context, c state.Command) (state.Result, error) {
 	results, err := n.ProposeAll(ctx, c)
 	if err != nil {
@@ -27,6 +28,11 @@ func (n *Node) Propose(ctx context.Context, c state.Command) (state.Result, erro
 func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) (_ []state.Result, err error) {
 	if problem := n.ClockProblem(); problem != "" {
 		return nil, fmt.Errorf("%w: it writes nothing, because %s", ErrNotLeader, problem)
+	}
+	for i := range commands {
+		if err := n.State().CheckCommand(&commands[i]); err != nil {
+			return nil, err
+		}
 	}
 	at, stepped := n.clock.read()
 	defer func() {

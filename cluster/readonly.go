@@ -66,7 +66,7 @@ func readOnly(ctx context.Context, dir string, copied func(unlock func())) (stat
 	if err != nil {
 		return state.State{}, fmt.Errorf("%s: %w", dir, err)
 	}
-	return st, nil
+	return st.Raised(), nil
 }
 
 // replay works on a copy, because the log repairs its torn tail when it is opened.

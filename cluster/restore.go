@@ -18,7 +18,7 @@ import (
 // leadership ends, and all later terms are above the archive's, so that hosts which know its epochs obey the next
 // leader.
 //
-// Errors: ErrMode, ErrLevel, state.ErrCorrupt, state.ErrNewer, and those of Propose.
+// Errors: ErrMode, state.LevelError, state.ErrCorrupt, state.ErrNewer, and those of Propose.
 func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	if err := n.Verify(ctx); err != nil {
 		return err

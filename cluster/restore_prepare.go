@@ -17,26 +17,24 @@ import (
 // The hosts, revocations and recorded stops of now are carried over. If now belongs to another cluster, it does not
 // show which hosts were added since the archive, so the result is Incomplete.
 //
-// The result holds every stack, which needs LevelDrift. An older archive is raised to that level before any member has
-// it. Running members must all know the level, because one that doesn't would enforce the archive as the leader.
+// The result holds every stack. An older archive is raised to the floor before any member has it.
 func prepareRestored(st state.State, now *state.State) (state.State, error) {
-	if now != nil && now.Level < state.LevelDrift {
-		return st, fmt.Errorf("%w: the record is at level %d, and a restore is safe from level %d on",
-			ErrLevel, now.Level, state.LevelDrift)
-	}
 	outdate := &state.Outdate{By: "restore", Incomplete: now == nil, Unread: desiredHosts(st),
 		Hold: true, NewServers: now == nil,
 		Why: "the record was restored from an archive that was saved while this was under way: " +
 			state.OutcomeUnknown}
 	commands := []state.Command{{Outdate: outdate}}
-	level, term := max(st.Level, state.LevelDrift), st.Term+1
+	level, term := max(st.Level, state.Floor), st.Term+1
 	st.JoinTokens = state.Map[*state.JoinToken]{} // They may have been used since.
 	if now != nil {
+		if err := now.CheckFloor(); err != nil {
+			return st, err
+		}
 		// These describe the servers that are running, whichever fleet the archive has.
 		st.Authority, st.Enrolled = now.Authority, now.Enrolled
 		st.JoinTokens, st.HostKeys = now.JoinTokens, now.HostKeys
 		st.ConfigBlocks = now.ConfigBlocksOver(st)
-		level, term = max(level, now.Level), max(term, now.WorkedIn())
+		level, term = max(level, now.Level), max(term, now.Epoch)
 		outdate.Incomplete = now.Incomplete || now.ClusterID != st.ClusterID
 		outdate.Unread = append(outdate.Unread, desiredHosts(*now)...)
 		for address := range now.Hosts.All() {
@@ -48,7 +46,7 @@ func prepareRestored(st state.State, now *state.State) (state.State, error) {
 		if now.ClusterID == st.ClusterID {
 			// The user knows that this cluster has worked since the archive, so its epochs must not count as a
 			// conflict.
-			commands = append(commands, state.Command{TakeUp: &state.BeginEpoch{Epoch: now.WorkedIn()}})
+			commands = append(commands, state.Command{TakeUp: &state.BeginEpoch{Epoch: now.Epoch}})
 		}
 	}
 	return applyOffline(st, level, term, commands)
@@ -58,7 +56,7 @@ func prepareRestored(st state.State, now *state.State) (state.State, error) {
 // is missing and open operations continue. The hosts are still read first, because their epochs reveal whether other
 // servers have already started from this archive.
 func prepareMoved(st state.State) (state.State, error) {
-	return applyOffline(st, state.LevelEpochs, st.Term+1,
+	return applyOffline(st, state.Floor, st.Term+1,
 		[]state.Command{{Outdate: &state.Outdate{By: "move", Unread: desiredHosts(st), GoesOn: true,
 			Why: "the record was moved"}}})
 }

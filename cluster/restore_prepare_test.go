@@ -202,44 +202,40 @@ func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 	now := work()
 	foreign := now
 	foreign.ClusterID = "00000000-0000-5000-8000-000000000001"
-	before := old
-	before.Level, before.Epoch = state.LevelServed, 0
 	for name, tc := range map[string]struct {
 		st   state.State
 		now  *state.State
 		want uint64
 	}{
-		"the same cluster's":   {old, &now, now.Epoch},
-		"of before the epochs": {before, &now, now.Epoch},
-		"another cluster's":    {old, &foreign, old.Epoch},
-		"a fresh one's":        {old, nil, old.Epoch},
+		"the same cluster's": {old, &now, now.Epoch},
+		"another cluster's":  {old, &foreign, old.Epoch},
+		"a fresh one's":      {old, nil, old.Epoch},
 	} {
 		st, err := prepareRestored(tc.st, tc.now)
-		if err != nil || st.WorkedIn() != tc.want || st.Term < st.WorkedIn() {
+		if err != nil || st.Epoch != tc.want || st.Term < st.Epoch {
 			t.Errorf("%s: the record knows of epoch %d in term %d, want %d: %v",
-				name, st.WorkedIn(), st.Term, tc.want, err)
+				name, st.Epoch, st.Term, tc.want, err)
 		}
 	}
-	if st, err := prepareMoved(old); err != nil || st.WorkedIn() != old.Epoch || st.Incomplete {
-		t.Errorf("moved: the record knows of epoch %d, incomplete %t: %v", st.WorkedIn(), st.Incomplete, err)
+	if st, err := prepareMoved(old); err != nil || st.Epoch != old.Epoch || st.Incomplete {
+		t.Errorf("moved: the record knows of epoch %d, incomplete %t: %v", st.Epoch, st.Incomplete, err)
 	}
 }
 
-// TestOutdatedNeedsItsLevel: a record whose level can't mark hosts as unread is either upgraded or rejected.
-func TestOutdatedNeedsItsLevel(t *testing.T) {
+func TestArchiveIsRaisedToTheFloor(t *testing.T) {
 	at := time.Date(2026, 11, 24, 9, 0, 0, 0, time.UTC)
 	old, r := state.Apply(state.State{}, state.Entry{
 		Index: 1, Term: 1, At: at, Command: state.Command{Bootstrap: &state.Bootstrap{
 			ClusterID: "00000000-0000-5000-8000-000000000001", Fleet: "default", Mode: state.Sim,
-			Level: state.LevelMain}},
+			Level: state.Floor - 1}},
 	})
 	if r.Refused != nil {
 		t.Fatal(r.Refused)
 	}
-	if _, err := prepareRestored(old, &old); !errors.Is(err, ErrLevel) {
+	if _, err := prepareRestored(old, &old); !errors.As(err, new(*state.LevelError)) {
 		t.Errorf("beside members that don't know it: %v", err)
 	}
-	if st, err := prepareRestored(old, nil); err != nil || st.Level != state.LevelDrift || !st.Incomplete {
+	if st, err := prepareRestored(old, nil); err != nil || st.Level != state.Floor || !st.Incomplete {
 		t.Errorf("level %d: %v", st.Level, err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 const maxTokensPerRequest = 1000
 
 // UseTokens records that tokens were used. It works on any member, because followers also authenticate callers and
-// answer some of them without the leader. Errors: ErrLevel, and those of Propose.
+// answer some of them without the leader. Errors: those of Propose.
 func (n *Node) UseTokens(ctx context.Context, ids []string) error {
 	report := n.proposeTokenUse
 	if n.member != nil && n.Term() == 0 {
@@ -29,9 +29,6 @@ func (n *Node) UseTokens(ctx context.Context, ids []string) error {
 }
 
 func (n *Node) proposeTokenUse(ctx context.Context, ids []string) error {
-	if n.State().Level < state.LevelContent {
-		return ErrLevel // a member of an older version would halt at the command
-	}
 	result, err := n.Propose(ctx, state.Command{UseTokens: &state.UseTokens{IDs: ids}})
 	if err == nil && result.Refused != nil {
 		return result.Refused

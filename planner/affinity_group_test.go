@@ -379,15 +379,6 @@ func TestAPendingMoveOfAGroupFollowsTheSpec(t *testing.T) {
 	}
 }
 
-func TestTheOldRecordKnowsNoSplit(t *testing.T) {
-	w, s := affinityFleet(t, 2, 2, "small")
-	w.st.Level = state.LevelMain
-	p := w.plan(drain(s, "h1", spec.ModeDrain), plan.Options{})
-	if len(p.Operations) != 0 || len(p.Unplaced) != 2 || !strings.Contains(p.Unplaced[0].Reason.Message, "level") {
-		t.Errorf("%+v %+v", p.Operations, p.Unplaced)
-	}
-}
-
 // TestNoSwapOfHalfAGroup: full hosts can't swap a group with other instances, and no part of the swap is attempted.
 func TestNoSwapOfHalfAGroup(t *testing.T) {
 	w, s := affinityFleet(t, 2, 2, "small", pinned("a", "host.h2"), pinned("b", "host.h2"))

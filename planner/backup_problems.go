@@ -22,7 +22,7 @@ func RestoreProblems(st state.State, s *spec.Spec, seen *observed.Fleet) []Backu
 }
 
 // IsBackupStreamed reports whether a backup block needs no room for its BackupCopy.
-func IsBackupStreamed(st state.State, b *spec.Backup) bool { return snapshot.IsStreamed(st, b) }
+func IsBackupStreamed(b *spec.Backup) bool { return snapshot.IsStreamed(b) }
 
 // BackupCopy returns the disks that a backup block of s has QEMU copy, and the pool that needs room for them.
 func BackupCopy(s *spec.Spec, b *spec.Backup, have *state.Instance) ([]state.Disk, state.Pool) {

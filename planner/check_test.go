@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -90,9 +89,6 @@ func TestChecksBlockOnlyProposals(t *testing.T) {
 	w := newTestFleet(t, s)
 	w.approve(s, plan.Options{})
 	w.run()
-	if level := state.LevelOf(s, nil); level != state.LevelAdoption {
-		t.Errorf("level %d", level)
-	}
 	reboot := plan.Options{Asks: []plan.Ask{{Action: plan.AskReboot, Instance: "instance.web[0]"}}}
 	for name, p := range map[string]*plan.Plan{
 		"repair": w.replan(), "destroy": w.plan(s, plan.Options{Destroy: true}), "reboot": w.plan(s, reboot),

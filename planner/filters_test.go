@@ -85,10 +85,11 @@ func TestOlderGuestsGetStrictFiltersFromTheirNetwork(t *testing.T) {
 	base, shop := withNICs(onN), tenantSpec("shop", inst("a", "small"))
 	shop.Instances[0].Lifecycle.IgnoreChanges = []string{"security_groups", "nic"}
 	w := newTestFleet(t, base)
-	w.st.Level = state.LevelMaintenance
 	w.converge(base)
 	w.converge(shop)
-	w.must(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
+	for a := range w.st.Instances.All() { // Earlier releases made no strict filters.
+		w.alter(a, func(in *state.Instance) { in.NICs[0].Strict = false })
+	}
 	if p := w.plan(base, plan.Options{}); len(p.Operations) > 0 ||
 		!strings.Contains(messageText(p.Warnings, plan.CodeFilter), "3 older guests") {
 		t.Errorf("after the upgrade: %q, %+v", subjects(p), p.Warnings)

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -94,14 +93,7 @@ func TestAutostartOfABuiltGuest(t *testing.T) {
 	if p := w.plan(s, plan.Options{}); len(p.Operations) != 1 || !OnlyEndsAutostart(&p.Operations[0]) {
 		t.Errorf("got %+v", p.Changes)
 	}
-	for level, want := range map[uint32]int{state.LevelRealSize: 0, state.LevelDrift: 1} {
-		st := w.st
-		st.Level = level
-		in, _ := st.Instances.Get("instance.a")
-		_, changes := st.Refreshed(
-			&state.Refresh{Instance: in.Address, UUID: in.UUID, Generation: in.Generation, Autostart: new(true)})
-		if got := Refreshes(st, w.obs); len(got) != want || changes != (want > 0) {
-			t.Errorf("at level %d: %+v, %t", level, got, changes)
-		}
+	if got := Refreshes(w.st, w.obs); len(got) != 1 {
+		t.Errorf("the record learns %+v", got)
 	}
 }

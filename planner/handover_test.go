@@ -183,8 +183,6 @@ func TestHandoverIsAllOrNothing(t *testing.T) {
 		"no spare address": {"a=10 b=11", "a=11 b=10", func(_ *testFleet, s *spec.Spec, _ *plan.Options) {
 			s.Networks[0].PoolFirst, s.Networks[0].PoolLast = "10.0.0.10", "10.0.0.11"
 		}, "Widen its allocation_pool"},
-		"older members": {"a=10 b=11", "a=12 b=10",
-			func(w *testFleet, _ *spec.Spec, _ *plan.Options) { w.st.Level = state.LevelDrift - 1 }, "takes two applies"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, o := newTestFleet(t, addressed(c.before)), addressed(c.after), plan.Options{}
@@ -193,7 +191,6 @@ func TestHandoverIsAllOrNothing(t *testing.T) {
 			if p := w.approve(s, o); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), c.says) {
 				t.Fatalf("operations %+v, errors %+v", p.Operations, p.Errors)
 			}
-			w.st.Level = state.Level
 			for _, h := range w.obs.Hosts {
 				h.Reachable = true
 			}
@@ -289,11 +286,10 @@ func TestSuccessorIsToldFromARename(t *testing.T) {
 	}
 }
 
-func TestRecordTakesAHandoverOnlyInOrderAndAtItsLevel(t *testing.T) {
+func TestRecordTakesAHandoverOnlyInOrder(t *testing.T) {
 	for name, spoil := range map[string]func(*testFleet, []state.Operation){
-		"older level": func(w *testFleet, _ []state.Operation) { w.st.Level = state.LevelDrift - 1 },
-		"no order":    func(_ *testFleet, ops []state.Operation) { ops[1].After = nil },
-		"kept":        func(_ *testFleet, ops []state.Operation) { ops[0].Build.NICs[0].IP = "10.0.0.10" },
+		"no order": func(_ *testFleet, ops []state.Operation) { ops[1].After = nil },
+		"kept":     func(_ *testFleet, ops []state.Operation) { ops[0].Build.NICs[0].IP = "10.0.0.10" },
 	} {
 		w := newTestFleet(t, addressed(""))
 		w.converge(addressed("a=10 b=11"))

@@ -199,25 +199,6 @@ func TestFailedShrinkMovesNothing(t *testing.T) {
 	w.converge(sized(2, "a:8 b:8 h1"))
 }
 
-// Older members start a migration with the size that it was approved with.
-func TestShrinkGivesNoRoomAtAnOlderLevel(t *testing.T) {
-	w, s := newTestFleet(t, sized(2, "")), sized(2, "a:8 b:8 h1")
-	w.converge(sized(2, "a:12@1 b:8@2"))
-	ops := w.approve(s, plan.Options{}).Operations
-	w.st.Level = state.LevelDrift - 1
-	w.moves(ops[0].ID)
-	if r := w.start(ops[1].ID); r == nil || r.Code != state.NoCapacity {
-		t.Errorf("the migration's start: %+v", r)
-	}
-	w = newTestFleet(t, s)
-	w.converge(sized(2, "a:12@1 b:8@2"))
-	w.st.Level = state.LevelDrift - 1
-	isMove := func(op state.Operation) bool { return op.Action == state.Migrate }
-	if p := w.plan(s, plan.Options{}); len(p.Unplaced) != 1 || slices.ContainsFunc(p.Operations, isMove) {
-		t.Errorf("%+v", p)
-	}
-}
-
 func TestPausedGuestIsRedefinedBeforeItIsResumed(t *testing.T) {
 	w, s := newTestFleet(t, sized(1, "")), sized(1, "a:4")
 	w.converge(edit(s, func(s *spec.Spec) { s.Instances[0].State = spec.Paused }))

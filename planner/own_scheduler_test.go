@@ -146,9 +146,6 @@ func TestInvalidPolicyOfAnotherClientBlocks(t *testing.T) {
 		if m := newTestFleet(t, s).plan(s, plan.Options{}).Blocked(); m == nil || !strings.Contains(m.Summary, want) {
 			t.Errorf("want %q: %+v", want, m)
 		}
-		if level := state.LevelOf(s, nil); level != state.LevelClients {
-			t.Errorf("%s: level %d", want, level)
-		}
 	}
 }
 

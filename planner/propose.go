@@ -102,10 +102,7 @@ func withRenumberedHosts(st state.State, proposed *spec.Spec, o plan.Options) st
 // canonicalize returns the proposal in canonical spelling. Pool paths keep the spelling of the record, which names
 // files by them.
 func canonicalize(st state.State, proposed *spec.Spec) *spec.Spec {
-	if st.Level < state.LevelDefaults {
-		proposed = proposed.WithoutWrittenDefaults()
-	}
-	s := proposed.Canonical()
+	s := state.Storable(proposed, st.Level).Canonical()
 	for i := range s.Pools {
 		if path := st.PoolPath(s.Pools[i].Path); path != s.Pools[i].Path {
 			s.Pools = slices.Clone(s.Pools)

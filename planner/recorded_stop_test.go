@@ -43,7 +43,6 @@ func TestRecordStop(t *testing.T) {
 		"silent":         {func(f fixture) { f.w.silence(f.w.at("instance.a")) }, "", plan.CodeNotKnownOff, 1, 0},
 		"fenced":         {func(f fixture) { f.w.switchOff(f.w.at("instance.a")) }, "", plan.CodeNotKnownOff, 1, 0},
 		"locked":         {apply(func(in *spec.Instance) { in.Locked = "audit" }), "", plan.CodeLocked, 0, 0},
-		"level 12":       {func(f fixture) { f.w.st.Level = state.LevelDrift - 1 }, "", "is upgraded", 0, 0},
 		"resize pending": {apply(func(in *spec.Instance) { in.Flavor = "flavor.two" }), "stop", "", 1, 0},
 		"block agrees":   {apply(func(in *spec.Instance) { in.State = spec.Stopped }), "stop", "", 0, 1},
 		"reboot pending": {func(f fixture) {

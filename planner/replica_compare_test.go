@@ -16,7 +16,6 @@ func TestMoveComparesAReplicaIfThatIsQuickOrOverdue(t *testing.T) {
 		bytes    int64
 		age      time.Duration // 0 for never
 		skips    bool
-		level    uint32
 		compares bool
 		says     string
 	}{
@@ -25,7 +24,6 @@ func TestMoveComparesAReplicaIfThatIsQuickOrOverdue(t *testing.T) {
 		"overdue":           {bytes: 4 << 40, age: 61 * day, compares: true, says: "for about 11.7 h"},
 		"never":             {bytes: 4 << 40, compares: true, says: "With -no-compare"},
 		"overdue, but told": {bytes: 4 << 40, skips: true, says: "was never compared"},
-		"an older record":   {bytes: 1 << 30, level: state.LevelDrift},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := failoverFleet(t, nil, nil)
@@ -33,9 +31,6 @@ func TestMoveComparesAReplicaIfThatIsQuickOrOverdue(t *testing.T) {
 			in, _ := w.st.Instances.Get("instance.a")
 			if c.age > 0 {
 				w.st.ReplicaOf(in).Copy.Disks[0].Compared = w.now().Add(-c.age)
-			}
-			if c.level > 0 {
-				w.st.Level = c.level
 			}
 			p := Compute(w.st, w.obs, w.now(),
 				plan.Options{NoCompare: c.skips, Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: spec.Address("instance.a")}}})

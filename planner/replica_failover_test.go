@@ -101,8 +101,6 @@ func TestFailoverToAReplica(t *testing.T) {
 			want: replica},
 		"protected, and a newer backup": {spec: func(s *spec.Spec) { s.Instances[0].Locked = "production" },
 			before: func(w *testFleet) { w.backUp("instance.a", 1) }, want: replica, says: "a newer backup is of no use"},
-		"protected, in an older record": {spec: func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = true },
-			before: func(w *testFleet) { w.st.Level = state.LevelDrift }, says: "prevent_destroy", refuses: "prevent_destroy"},
 		"in doubt": {before: doubt, says: "whose data is 3h old, although the replica of its root disk is in doubt"},
 		"in doubt, and a newer backup": {before: func(w *testFleet) { doubt(w); w.backUp("instance.a", 1) },
 			want: "restore"},

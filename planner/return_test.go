@@ -329,7 +329,6 @@ func TestTerminationKeepsRoomOnlyForReturn(t *testing.T) {
 		"no retention": {after: func(c *setup) { c.back.Instances[0].TrashRetention = 0 }},
 		"shared pool":  {after: func(c *setup) { c.alter(a, func(in *state.Instance) { in.Pool.Shared = true }) }},
 		"fresh":        {after: func(c *setup) { c.plans.Fresh = []spec.Address{a} }},
-		"older record": {after: func(c *setup) { c.st.Level = state.LevelRealSize - 1 }},
 		"other image":  {after: func(c *setup) { c.back.Instances[0].Image = "image.other" }},
 		"API": {after: func(c *setup) {
 			c.st = Propose(c.st, c.back, plan.Options{})

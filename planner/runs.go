@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
@@ -42,7 +41,7 @@ func runUntilPlaced(given *input.Given) (*plan.Plan, findings) {
 		given.Searches = true
 		p, found = runPhases(given)
 	}
-	if !hasUnplaced(p, plan.CodeNoValidHost, plan.CodeNoOrder) || !given.HasLevel(state.LevelDrift) ||
+	if !hasUnplaced(p, plan.CodeNoValidHost, plan.CodeNoOrder) ||
 		!slices.ContainsFunc(found.resizes, (*fleet.Instance).Shrinks) {
 		return p, found
 	}

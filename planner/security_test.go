@@ -101,12 +101,8 @@ func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, s)
-			w.st.Level = state.LevelEpochs // one member still runs the previous version
 			w.converge(s)
-			if in, _ := w.st.Instances.Get("instance.a"); in.Security != nil {
-				t.Fatalf("guarded too early: %+v", in.Security)
-			}
-			w.must(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
+			w.alter("instance.a", func(in *state.Instance) { in.Security, in.NICs[0].Strict = nil, false })
 			w.checkConverged()
 			if got := shown(effectsOf(w.converge(c.to))); got != c.want {
 				t.Errorf("%s\nwant %s", got, c.want)

@@ -167,7 +167,7 @@ func (w *restoreAdvisor) commandForReplaced(t *state.Trash) (command, reason str
 	switch {
 	case !lives:
 		return "", "when its instance is there again"
-	case w.st.Level >= state.LevelFailover && w.st.IsProtected(address):
+	case w.st.IsProtected(address):
 		return RestoreBeside(w.st, t), ""
 	case w.root[t.UUID].Operation != t.Operation:
 		return fmt.Sprintf("novaplan revert -disk %s %s", t.Name(), advise.Quote(address)), ""

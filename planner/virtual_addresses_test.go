@@ -31,20 +31,6 @@ func TestOneGuestIsTheGateway(t *testing.T) {
 	}), "10.0.0.1 belongs to instance.a")
 }
 
-func TestRoutingGuestsNeedTheirLevel(t *testing.T) {
-	for want, nics := range map[bool][]spec.NIC{
-		true:  {{FixedIP: "10.0.0.1"}, {AllowedAddresses: []string{"10.9.0.0/16"}}},
-		false: {{FixedIP: "10.0.0.2"}, {AllowedAddresses: []string{"10.0.0.1"}}},
-	} {
-		for _, nic := range nics {
-			nic.Network = "network.n"
-			if level := state.LevelOf(withNICs(nic), nil); (level == state.LevelRealSize) != want {
-				t.Errorf("%+v needs level %d", nic, level)
-			}
-		}
-	}
-}
-
 func TestAGroupHasTheSubnetsOfItsMembersButNotAllAddresses(t *testing.T) {
 	build := &state.Instance{NICs: []state.NIC{
 		{IP: "10.0.0.9", Allowed: "0.0.0.0/0 10.9.1.0/24 10.9.0.7 10.9.0.0/24 10.9.1.128/25 10.0.0.8/32 ::/0"},

@@ -129,21 +129,18 @@ func TestStopLooksAtTheHostAgain(t *testing.T) {
 	})
 }
 
-func TestGuestOfAnEarlierLevelIsJudgedAfterTheUpgrade(t *testing.T) {
+func TestGuestOfAnEarlierReleaseIsJudgedAfterTheUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.startController()
-		atLevel(scenario{setup: func(*lab) {}}, state.LevelRealSize).setup(l)
 		defer l.kill()
 		def := l.wantAdoptedOn("/dev/sdb")
 		l.apply()
+		l.rewriteRecord(func(*state.State) {
+			found := l.instanceOf(def).Found
+			found.StartJudged, found.Obstacles = false, nil
+		})
 		l.spec.Instances[0].State = spec.Stopped
-		if p, found := l.plan(), l.instanceOf(def).Found; len(p.Operations) != 1 || found.StartJudged ||
-			state.Obstacles(found.Obstacles).To(state.StartAbilities()...) != nil {
-			t.Fatalf("at level 12 it has %+v, and the plan %+v", found.Obstacles, p)
-		}
-		_, err := l.rec.Propose(t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDrift}})
-		l.must(err)
 		l.checkLeftOut(plan.Options{}, "/dev/sdb")
 	})
 }

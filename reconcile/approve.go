@@ -25,18 +25,6 @@ const inlineOperations = 32
 // ErrBlocked means that a plan has an error that prevents approving any part of it.
 var ErrBlocked = commit.ErrBlocked
 
-// levelError means that a request needs a higher record level than all members support.
-type levelError struct{ has, needs uint32 }
-
-// Error names both levels.
-func (e levelError) Error() string {
-	return fmt.Sprintf("not every member supports this yet: the record is at level %d, this needs level %d",
-		e.has, e.needs)
-}
-
-// MemberTooOld lets callers recognise the error without importing this package.
-func (levelError) MemberTooOld() bool { return true }
-
 // Approve observes the hosts, recomputes the plan, and commits it if it is the plan that the user saw. Otherwise it
 // commits nothing and returns the new plan. The approved operations continue after ctx ends.
 func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.Approved, error) {
@@ -111,8 +99,8 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	if proposed.Desired == nil { // The record was rebuilt from its hosts.
 		return planner.Approved{}, blockedError{plan.Message{Summary: "nothing was applied yet"}}
 	}
-	if level := state.LevelOf(proposed.Part(a.Tenant()), p.Operations); level > before.Level {
-		return planner.Approved{}, levelError{before.Level, level}
+	if err := before.CheckLevel(proposed.Part(a.Tenant()), p.Operations); err != nil {
+		return planner.Approved{}, err
 	}
 	if err := c.recordInventory(ctx, seen, proposed); err != nil {
 		return planner.Approved{}, err
@@ -159,13 +147,7 @@ func (c *Controller) prepareApproval(
 	command := &state.Approve{
 		Base: a.Base, PlanDigest: a.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,
 		Stack: part.Stack, Tenant: part.Tenant, Stops: plan.Stops, EndsHold: endsHold(c.rec.State(), a),
-		Destroy: a.Options.Destroy && len(plan.Discard) > 0 && proposed.Level >= state.LevelRealSize,
-	}
-	if c.rec.State().Level >= state.LevelServed {
-		command.From, command.Plan = a.Origin, a.Pending
-	}
-	if proposed.Level >= state.LevelClients {
-		command.Planned = proposed.Index
+		Destroy: a.Options.Destroy && len(plan.Discard) > 0, From: a.Origin, Plan: a.Pending, Planned: proposed.Index,
 	}
 	manifest, err := c.storeSpec(ctx, a, part)
 	if err != nil {
@@ -174,9 +156,8 @@ func (c *Controller) prepareApproval(
 	command.Manifest = manifest
 	if manifest == nil {
 		command.SameSpec = noteOfSameSpec(c.rec.State(), a)
-	}
-	if st := c.rec.State(); manifest != nil && st.Level >= state.LevelRealSize {
-		command.Rehashed = findRehashed(c.opts.Unseal, st.Part(a.Tenant()), part)
+	} else {
+		command.Rehashed = findRehashed(c.opts.Unseal, c.rec.State().Part(a.Tenant()), part)
 	}
 	if manifest == nil && len(plan.Operations) == 0 && len(plan.Cancel) == 0 && len(plan.Discard) == 0 &&
 		len(plan.Stops) == 0 && command.Plan == "" && !command.EndsHold {
@@ -201,7 +182,7 @@ func (c *Controller) storeSpec(ctx context.Context, a planner.Approval, proposed
 	if a.Spec == nil && !a.Options.Destroy {
 		return nil, nil
 	}
-	manifest, chunks, err := state.EncodeSpec(compatibleSpec(c.rec.State(), proposed))
+	manifest, chunks, err := state.EncodeSpec(state.Storable(proposed, c.rec.State().Level))
 	if err != nil {
 		return nil, fmt.Errorf("approve: %w", err)
 	}
@@ -212,7 +193,7 @@ func (c *Controller) storeSpec(ctx context.Context, a planner.Approval, proposed
 	manifest.Message, manifest.Commit, manifest.By = a.Message, a.Commit, a.By
 	manifest.Provenance = provenanceOf(st, a)
 	manifest.Tip = tipOf(manifest.Provenance)
-	manifest.ListsOutputs = st.Level >= state.LevelRealSize
+	manifest.ListsOutputs = true
 	return manifest, c.storeChunks(ctx, chunks)
 }
 
@@ -259,7 +240,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *observed.Fleet, 
 		if st.IsNewBoot(recorded, h.Boot) {
 			boot = h.Boot
 		}
-		if proposed.HostMode(address) != "" && st.Level >= state.LevelRealSize {
+		if proposed.HostMode(address) != "" {
 			uri = spec.WithoutLogins(proposed.Desired.Index.Hosts[address].URI)
 		}
 		hasChanged := observe.HostChanged(recorded, name, h) || uri != "" && uri != recorded.AnsweredAt

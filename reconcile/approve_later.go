@@ -21,8 +21,8 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if err := planner.CheckNotEmpty(c.rec.State(), s.Spec); err != nil {
 		return "", err
 	}
-	if has, needs := c.rec.State().Level, state.LevelOf(s.Spec, nil); has < needs {
-		return "", levelError{has, needs}
+	if err := c.rec.State().CheckLevel(s.Spec, nil); err != nil {
+		return "", err
 	}
 	if refused := c.rec.State().CheckSpecSize(s.Spec); refused != nil {
 		return "", refused
@@ -33,7 +33,7 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if err := commit.All(ctx, c.rec, c.rec.State().ChunkSweep()); err != nil {
 		return "", fmt.Errorf("submit: %w", err)
 	}
-	manifest, chunks, err := state.EncodeSpec(compatibleSpec(c.rec.State(), s.Spec))
+	manifest, chunks, err := state.EncodeSpec(state.Storable(s.Spec, c.rec.State().Level))
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)
 	}
@@ -60,7 +60,7 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 
 // planID returns the ID that Submit would give the plan.
 func planID(st state.State, a planner.Approval) (string, error) {
-	manifest, _, err := state.EncodeSpec(compatibleSpec(st, a.Spec))
+	manifest, _, err := state.EncodeSpec(state.Storable(a.Spec, st.Level))
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)
 	}

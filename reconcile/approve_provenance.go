@@ -19,8 +19,8 @@ const maxProvenanceText = 1000
 func provenanceOf(st state.State, a planner.Approval) *state.Provenance {
 	variables := variablesOf(st, a)
 	// Files without a commit that take only some blocks leave the commit before in force.
-	leavesCommit := st.Level >= state.LevelDrift && a.Spec != nil && isPartial(a.Options) && restsOnCommit(st, a)
-	if st.Level < state.LevelRealSize || a.Provenance == nil && variables == "" && !leavesCommit {
+	leavesCommit := a.Spec != nil && isPartial(a.Options) && restsOnCommit(st, a)
+	if a.Provenance == nil && variables == "" && !leavesCommit {
 		return nil
 	}
 	p := a.Provenance.OrNone()
@@ -49,9 +49,6 @@ const maxVariablesText = 16 << 10
 // variablesOf returns the variables that the applied spec rests on after an approval. A partial one adds to those of
 // the revision before, most of which stays in force.
 func variablesOf(st state.State, a planner.Approval) string {
-	if st.Level < state.LevelDrift {
-		return ""
-	}
 	all := a.Provenance.OrNone().Variables
 	if head, ok := st.RevisionByNumber(st.Head(a.Tenant())); ok && isPartial(a.Options) {
 		all += "\n" + head.Provenance.OrNone().Variables

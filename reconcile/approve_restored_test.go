@@ -21,7 +21,7 @@ import (
 // restoreHeld makes old the record, as the restore of an archive does. No controller may be running.
 func (l *lab) restoreHeld(old state.State) {
 	l.t.Helper()
-	worked := l.rec.State().WorkedIn()
+	worked := l.rec.State().Epoch
 	l.useOldRecord(old)
 	l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Hold: true}})
 	l.mustCommit(state.Command{TakeUp: &state.BeginEpoch{Epoch: worked}})
@@ -202,7 +202,7 @@ func TestCarriedStopsOutlastTheRestore(t *testing.T) {
 			l.askOfFirst(recordStop, time.Minute)
 			l.kill()
 			in, _ := l.vm(0)
-			worked, stops := l.rec.State().WorkedIn(), map[string]state.RecordedStop{in.UUID: *in.RecordedStop}
+			worked, stops := l.rec.State().Epoch, map[string]state.RecordedStop{in.UUID: *in.RecordedStop}
 			l.useOldRecord(archive)
 			l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Hold: true, Stops: stops}})
 			l.mustCommit(state.Command{TakeUp: &state.BeginEpoch{Epoch: worked}})

@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -54,20 +56,41 @@ func TestSubfolderComesAndGoesWithItsBackups(t *testing.T) {
 	})
 }
 
-// afterUpgrade runs a test on a guest that has made backups into its pool at the level before subfolders.
+// afterUpgrade runs a test on a guest that has made backups into its pool with a release before subfolders.
 func afterUpgrade(t *testing.T, rules spec.Backup, before, after func(*lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.startController()
 		defer func() { l.kill() }()
-		atLevel(scenario{setup: func(l *lab) { l.wantInstances(1) }}, state.LevelRealSize).setup(l)
+		l.wantInstances(1)
 		rules.Interval, rules.Pool = 1000*time.Hour, "pool.vms"
 		l.spec.Instances[0].Backup = &rules
 		l.applyOnFirst()
 		before(l)
-		_, err := l.rec.Propose(t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDrift}})
-		l.must(err)
+		l.moveBackupsToTop()
 		after(l)
+	})
+}
+
+// moveBackupsToTop takes all backups out of their one subfolder.
+func (l *lab) moveBackupsToTop() {
+	ctx, h, store := l.t.Context(), l.openHost(1), l.rec.State().BackupsOf(l.only().UUID)[0].Store
+	top, sub := disk.HostPool(store.Pool), disk.HostPool(store.Subpool())
+	files, err := h.ListVolumes(ctx, sub)
+	l.must(err)
+	for _, f := range files {
+		var content bytes.Buffer
+		l.must(h.DownloadVolume(ctx, sub, f.Name, &content, func(int64) {}))
+		_, err := h.CreateVolume(ctx, top, hypervisor.VolumeSpec{Name: f.Name, Format: f.Format, Bytes: f.Bytes})
+		l.must(err)
+		l.must(h.UploadVolume(ctx, top, f.Name, &content, int64(content.Len()), func(int64) {}))
+		l.must(h.DeleteVolume(ctx, sub, f.Name))
+	}
+	l.must(h.DeleteVolume(ctx, top, store.Dir))
+	l.rewriteRecord(func(st *state.State) {
+		for _, b := range st.Backups.All() {
+			b.Store.Dir = ""
+		}
 	})
 }
 

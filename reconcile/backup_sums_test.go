@@ -103,17 +103,3 @@ func TestDamagedListCostsAFullCopyOfItsDisk(t *testing.T) {
 		restore()
 	})
 }
-
-func TestNoListsBelowTheirLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		atLevel(scenario{setup: withBackups}, state.LevelRealSize).setup(l)
-		l.do(backUp)
-		l.do(restoreLatest)
-		if l.do(backUp); l.kindsOfBackups() != "FF" || len(l.filesOfSums()) > 0 {
-			t.Errorf("the backups are %q, with the lists %q", l.kindsOfBackups(), l.filesOfSums())
-		}
-	})
-}

@@ -129,7 +129,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	}
 	c.sweeper.Salvage = c.env.Firmware.Salvage
 	c.upkeep = &chore.Keeper{Fleet: c.fleet, Firmware: c.env.Firmware}
-	c.trash = &trash.Bin{Fleet: c.fleet, DoubtName: c.env.DoubtName, IsRead: c.isDownloading}
+	c.trash = &trash.Bin{Fleet: c.fleet, IsRead: c.isDownloading}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
 		Blocklist:     opts.Blocklist,

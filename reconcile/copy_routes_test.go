@@ -86,16 +86,6 @@ var routeStories = []string{
 	"lvm dir|ceph dir|dir nfs: guest, backups in pool, back up, back up, go to kvm2, [restore backup]",
 	"dir|lvm: guest, backups in folder, back up, no LoadCopies, [restore backup]",
 	"dir|lvm: guest, backups in folder, back up, back up, no LoadCopies, [restore backup]",
-
-	// A record at level 11.
-	"dir: level 11, guest, stop, [go to kvm2]",
-	"dir dir2|dir lvm: level 11, guest|flat qcow2, stop, [change pool]",
-	"dir: level 11, guest, [shelve], unshelve",
-	"dir: level 11, guest, shelve, [unshelve on kvm3]",
-	"dir: level 11, guest, snapshot, [restore snapshot]|[guest from snapshot on kvm2]",
-	"dir: level 11, guest, snapshot, go to kvm2, [restore snapshot]",
-	"dir: level 11, guest, backups in folder|backups in pool, back up, [restore backup]",
-	"dir: level 11, guest, backups in folder|backups in pool, back up, back up, [restore backup]",
 }
 
 // TestCopyRoutes records which way the data of idle disks takes, and checks after every step that the data has arrived.
@@ -258,7 +248,6 @@ func (l *routeLab) checkDataAndWrite() {
 
 // routeSteps has the steps of the stories. Each changes the spec, the asks or the hosts, and the caller then applies.
 var routeSteps = map[string]func(*routeLab){
-	"level 11":      func(l *routeLab) { atLevel(scenario{setup: func(*lab) {}}, state.LevelTeams).setup(l.lab) },
 	"no route":      func(l *routeLab) { l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SendVolume"}) },
 	"no LoadCopies": (*routeLab).refuseLoadCopies,
 	"remove kvm1":   func(l *routeLab) { l.vmSpec().Host = ""; removeFirst(l.lab) },

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
@@ -65,15 +64,8 @@ func TestUnconfirmedIsLeft(t *testing.T) {
 func TestOfferThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
-		r, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim,
-			Level: state.LevelServed - 1,
-		}})
-		if err != nil || r.Refused != nil {
-			t.Fatal(err, r.Refused)
-		}
 		l.startController()
+		l.beginAtFloor()
 		defer l.kill()
 		l.wantInstances(2)
 		l.apply()
@@ -86,12 +78,13 @@ func TestOfferThatFails(t *testing.T) {
 		before := l.copySpec()
 		l.wantInstances(1)
 		wanted := l.copySpec()
+		wanted.Images[0].Unverified = true // This needs the next level.
 		var tries atomic.Int32
 		offers.Put(driftcontrol.Offer{
 			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(_ driftcontrol.Decision, err error) {
 				n := tries.Add(1)
 				if err == nil {
-					t.Error("a record that knows no pending plans has taken one")
+					t.Error("the record has taken a spec of a higher level")
 				}
 				if n > 1000 {
 					panic(fmt.Sprintf("tried %d times: %v", n, err))

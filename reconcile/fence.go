@@ -36,7 +36,7 @@ func (c *Controller) RunFencing(ctx context.Context) error {
 
 // Fence switches a host off and records the proof. Refusals and failed devices are a *state.Refusal.
 func (c *Controller) Fence(ctx context.Context, r planner.FenceRequest) error {
-	if err := c.checkFencer(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return err
 	}
 	return c.fencer.Fence(ctx, r)
@@ -44,17 +44,10 @@ func (c *Controller) Fence(ctx context.Context, r planner.FenceRequest) error {
 
 // Unfence switches a host on, and takes it back if it is ready. It may be repeated.
 func (c *Controller) Unfence(ctx context.Context, r planner.FenceRequest) error {
-	if err := c.checkFencer(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return err
 	}
 	return c.fencer.Unfence(ctx, r)
-}
-
-func (c *Controller) checkFencer() error {
-	if level := c.rec.State().Level; level < state.LevelTeams {
-		return levelError{level, state.LevelTeams}
-	}
-	return c.checkLeader()
 }
 
 // Evacuate plans and approves an evacuation. The plan's errors and warnings say which guests stay behind.

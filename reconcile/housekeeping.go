@@ -179,9 +179,6 @@ func (c *Controller) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (pl
 	if err := c.checkLeader(); err != nil {
 		return planner.PurgeResult{}, err
 	}
-	if level := c.rec.State().Level; level < state.LevelContent {
-		return planner.PurgeResult{}, levelError{level, state.LevelContent}
-	}
 	if _, err := c.observeFor(ctx, forFollowUp, nil); err != nil {
 		return planner.PurgeResult{}, err
 	}

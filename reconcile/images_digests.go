@@ -4,24 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// compatibleSpec returns s in a form that all members can read. Older members halt on fields that they don't know.
-func compatibleSpec(st state.State, s *spec.Spec) *spec.Spec {
-	if st.Level < state.LevelDefaults {
-		s = s.WithoutWrittenDefaults()
-	}
-	if st.Level < state.LevelRealSize {
-		s = s.WithoutReviewData()
-	}
-	if st.Level < state.LevelContent {
-		return s.WithoutContent()
-	}
-	return s
-}
 
 // unknownImages returns the indexes of the images that a plan could not compare with those of existing instances.
 func unknownImages(desired *spec.Spec, p *plan.Plan) (indexes []int) {

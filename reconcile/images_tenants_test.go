@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -208,11 +210,11 @@ func TestShortNameStandsInForASnapshot(t *testing.T) {
 		l.opts.Images = earlierImages{l.opts.Images.(reconcile.Images)}
 		l.startController()
 		defer l.kill()
-		// The releases that made short names took snapshots with the checksum of the whole file.
-		atLevel(scenario{setup: func(l *lab) { l.wantInstances(1) }}, state.LevelTeams).setup(l)
+		l.wantInstances(1)
 		l.applyOnFirst()
 		l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})
 		snapshot := l.lastOperation(state.TakeSnapshot).Snapshot.Address
+		l.useWholeChecksum(snapshot) // As the releases that made short names did.
 		build := func(n int) {
 			l.wantInstances(n)
 			for i := 1; i < n; i++ {
@@ -244,5 +246,16 @@ func TestResumedBuildGivesUpOnASlowImage(t *testing.T) {
 		if op := l.lastOperation(state.Create); !op.Phase.Final() || !strings.Contains(op.Error, "apply again") {
 			t.Error(l.dump())
 		}
+	})
+}
+
+// useWholeChecksum gives a snapshot the SHA-256 of its file as its digest, and no other checksum.
+func (l *lab) useWholeChecksum(snapshot spec.Address) {
+	l.rewriteRecord(func(st *state.State) {
+		s, _ := st.Snapshots.Get(string(snapshot))
+		sum := sha256.New()
+		_, err := transfer.Download(l.t.Context(), l.world.OpenDirect(s.Host.Label()), disk.At(s.Host, s.Pool, s.Disk.Path), sum, func(int64, int64) {})
+		l.must(err)
+		s.Digest, s.Checksum = fmt.Sprintf("sha256:%x", sum.Sum(nil)), ""
 	})
 }

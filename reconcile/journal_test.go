@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner"
@@ -18,48 +17,22 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
-// atLevel returns a scenario whose record is at a level.
-func atLevel(s scenario, level uint32) scenario {
-	setup := s.setup
-	s.setup = func(l *lab) {
-		l.kill()
-		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
-		_, err := l.rec.Propose(l.t.Context(), state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: level,
-		}})
-		l.must(err)
-		l.startController()
-		setup(l)
-	}
-	return s
-}
-
-// neededLevel returns the first of the tested levels at which a scenario can begin.
-func neededLevel(s scenario) uint32 {
-	switch s.name {
-	case "backup a volume", "restore of a backup a volume", "cold with a check", "rebuild what has a check",
-		"back up into a bucket", "back up, and copy to a bucket", "back up into a pool with a key",
-		"restore from a bucket", "put files back", "restore a site":
-		return state.LevelDrift
-	case "fail over", "fail an adopted guest over", "deliver a key":
-		return state.LevelFailover
-	}
-	if slices.ContainsFunc(movingOntoReplicas, func(m scenario) bool { return m.name == s.name }) {
-		return state.LevelDrift
-	}
-	return state.LevelTeams
+// beginAtFloor replaces the empty record by one that waits for the upgrade of a member of the previous release.
+func (l *lab) beginAtFloor() {
+	l.rewriteRecord(func(st *state.State) { st.Level = state.Floor })
 }
 
 // forEachJournal runs a trial for each list of steps that an operation of a scenario commits, at the last point that
 // has it. A sample takes every seventh scenario.
-func forEachJournal(t *testing.T, level uint32, keep func(point) bool, run func(*trial)) {
+func forEachJournal(t *testing.T, prepare func(*lab), keep func(point) bool, run func(*trial)) {
 	for i, s := range matrixScenarios() {
-		if tier.Samples(t, tier.All) && i%7 != 0 || level < neededLevel(s) {
+		if tier.Samples(t, tier.All) && i%7 != 0 {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			s, seen := atLevel(s, level), map[string]bool{}
+			setup, seen := s.setup, map[string]bool{}
+			s.setup = func(l *lab) { prepare(l); setup(l) }
 			for _, c := range slices.Backward(listCells(t, s)) {
 				key := fmt.Sprint(c.op.ID, c.op.Steps)
 				if seen[key] || !keep(c.point) {
@@ -119,24 +92,16 @@ func (tr *trial) checkSettles() {
 }
 
 //tier:race all
-func TestOperationOfReleasedLevelIsFinished(t *testing.T) {
+func TestOperationIsFinishedAfterTheLevelHasRisen(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	for _, c := range []struct{ begun, finished uint32 }{
-		{state.LevelTeams, state.LevelTeams}, {state.LevelTeams, state.Level},
-		{state.LevelDrift, state.LevelDrift}, {state.LevelDrift, state.Level},
-	} {
-		t.Run(fmt.Sprint(c.begun, " to ", c.finished), func(t *testing.T) {
-			forEachJournal(t, c.begun, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
-				tr.crashAtPoint()
-				_, err := tr.rec.Propose(tr.t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: c.finished}})
-				tr.must(err)
-				if op := tr.resume(); op.Phase != state.Done || tr.rec.State().Level != c.finished {
-					tr.t.Errorf("it is %s at level %d\n%s", op.Phase, tr.rec.State().Level, tr.dump())
-				}
-				tr.checkSettles()
-			})
-		})
-	}
+	forEachJournal(t, (*lab).beginAtFloor, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
+		tr.crashAtPoint()
+		tr.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
+		if op := tr.resume(); op.Phase != state.Done {
+			tr.t.Errorf("it is %s\n%s", op.Phase, tr.dump())
+		}
+		tr.checkSettles()
+	})
 }
 
 // revoke marks the trial's operation to be undone, and returns its files that exist.
@@ -174,7 +139,7 @@ func TestUndoEndsAlthoughItsPoolFails(t *testing.T) {
 		{"hangs", sim.Fault{Kind: sim.Drop}, all},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			forEachJournal(t, state.Level, hasUnusedFiles, func(tr *trial) {
+			forEachJournal(t, func(*lab) {}, hasUnusedFiles, func(tr *trial) {
 				tr.crashAtPoint()
 				files, fault := tr.revoke(), c.fault
 				for _, f := range files {
@@ -249,26 +214,4 @@ func TestCopyOfFencedSourceStaysUntilPurged(t *testing.T) {
 			t.Errorf("purging them: %+v, %v", result, err)
 		}
 	})
-}
-
-func TestRevokingOperationCommitsFactsFromLevel12(t *testing.T) {
-	for level, want := range map[uint32]bool{state.LevelTeams: false, state.LevelRealSize: true} {
-		s := atLevel(scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == "resize" })], level)
-		cells := listCells(t, s)
-		synctest.Test(t, func(t *testing.T) {
-			tr := newTrial(t, s)
-			defer tr.kill()
-			tr.point = cells[0].point
-			tr.crashAtPoint()
-			tr.revoke()
-			op, _ := tr.rec.State().Operations.Get(tr.op.ID)
-			_, err := tr.rec.Propose(t.Context(), state.Command{
-				Step: &state.Step{Operation: op.ID, Epoch: op.Epoch, Step: "was-on"},
-			})
-			tr.must(err)
-			if op = tr.resume(); slices.Contains(op.Steps, "was-on") != want || op.Phase != state.Revoked {
-				t.Errorf("at level %d it is %s with the steps %q", level, op.Phase, op.Steps)
-			}
-		})
-	}
 }

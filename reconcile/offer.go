@@ -223,7 +223,7 @@ func (d offerDecider) reasonsToHoldAll(p *plannedOffer) (reasons []string) {
 
 // isInForce reports whether s equals the applied spec.
 func isInForce(st state.State, s *spec.Spec) (bool, error) {
-	manifest, _, err := state.EncodeSpec(compatibleSpec(st, s))
+	manifest, _, err := state.EncodeSpec(state.Storable(s, st.Level))
 	if err != nil {
 		return false, fmt.Errorf("offer: %w", err)
 	}
@@ -234,7 +234,7 @@ func isInForce(st state.State, s *spec.Spec) (bool, error) {
 	// An older version, or a command without a server, records the same files with other data for reviews.
 	was := st.Part(s.TenantName())
 	return (!current.ListsOutputs || slices.Equal(was.Outputs, s.Outputs)) &&
-		encodeAlike(compatibleSpec(st, s).WithoutReviewData(), was.WithoutReviewData()), nil
+		encodeAlike(state.Storable(s, st.Level).WithoutReviewData(), was.WithoutReviewData()), nil
 }
 
 func encodeAlike(a, b *spec.Spec) bool {
@@ -250,7 +250,7 @@ func isOnlyResealed(st state.State, s *spec.Spec) bool {
 		return false
 	}
 	was := st.Part(s.TenantName())
-	return encodeAlike(withoutCiphertext(withPasswordsOf(was, compatibleSpec(st, s))), withoutCiphertext(was))
+	return encodeAlike(withoutCiphertext(withPasswordsOf(was, state.Storable(s, st.Level))), withoutCiphertext(was))
 }
 
 // withPasswordsOf returns a copy of s whose instances keep their passwords as those of was do, sealed or plain, if

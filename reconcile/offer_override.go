@@ -19,7 +19,7 @@ func objectToUndoing(p *plannedOffer) []string {
 	for ok && last.NewestProvenance().Source != from.Source {
 		last, ok = p.before.RevisionByNumber(last.Base)
 	}
-	manifest, _, err := state.EncodeSpec(compatibleSpec(p.before, p.part()))
+	manifest, _, err := state.EncodeSpec(state.Storable(p.part(), p.before.Level))
 	// The digests of one commit differ between members' data folders, and by what has been sealed since.
 	if !ok || err != nil || manifest.Digest != last.Digest && !isOfCommit(last, p.Commit) {
 		return nil

@@ -28,6 +28,15 @@ func (l *lab) useOldRecord(old state.State) {
 	}
 }
 
+// rewriteRecord restarts the controller on an edited record, such as one that an earlier release would have left.
+func (l *lab) rewriteRecord(edit func(*state.State)) {
+	l.kill()
+	st := l.rec.State()
+	edit(&st)
+	l.useOldRecord(st.Reindex())
+	l.startController()
+}
+
 // checkBlocked fails unless every entry point recognizes the record as an old copy.
 func (l *lab) checkBlocked(when string) {
 	l.t.Helper()
@@ -90,15 +99,15 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 		l.startController()
 		l.wantInstances(1)
 		l.apply()
-		worked := l.rec.State().WorkedIn()
+		worked := l.rec.State().Epoch
 		for range 10 {
 			l.kill()
 			l.startController()
 			l.checkPlanEmpty()
 		}
-		if st := l.rec.State(); st.WorkedIn() != worked || l.rec.Term() < worked+10 {
+		if st := l.rec.State(); st.Epoch != worked || l.rec.Term() < worked+10 {
 			t.Errorf("ten idle leaders came from epoch %d to %d, in term %d: the test tests nothing",
-				worked, st.WorkedIn(), l.rec.Term())
+				worked, st.Epoch, l.rec.Term())
 		}
 		l.wantInstances(2)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
@@ -107,7 +116,7 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 		claimed := l.rec.Term()
 		l.kill()
 		l.world.ClearFaults("*")
-		if got := l.rec.State().WorkedIn(); got != claimed {
+		if got := l.rec.State().Epoch; got != claimed {
 			t.Errorf("the record knows of epoch %d, hosts of %d", got, claimed)
 		}
 		l.startController()
@@ -175,46 +184,6 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 			t.Errorf("after the takeover %v run\n%s", l.runningByHost(), l.dump())
 		}
 		l.checkPlanEmpty()
-	})
-}
-
-// TestEpochsWithOlderMembers: the record works as before while old members prevent raising its level. Once raised,
-// it accounts for earlier epochs, and a copy that is raised later is still detected.
-func TestEpochsWithOlderMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
-		l.mustCommit(state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f", Fleet: "default", Mode: state.Sim,
-			Level: state.LevelServed,
-		}})
-		raise := state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelEpochs}}
-		l.startController()
-		l.wantInstances(1)
-		l.apply()
-		old := l.rec.State()
-		l.kill()
-		l.startController()
-		l.wantInstances(2)
-		l.apply()
-		if st := l.rec.State(); st.Level != state.LevelServed || st.Epoch != 0 {
-			t.Errorf("level %d, epoch %d", st.Level, st.Epoch)
-		}
-		l.mustCommit(raise) // in the middle of a leadership
-		l.wantInstances(3)
-		l.apply()
-		l.checkPlanEmpty()
-		l.kill()
-		l.startController()
-		l.wantInstances(4)
-		l.apply()
-		l.checkPlanEmpty()
-		l.kill()
-		l.useOldRecord(old)
-		l.mustCommit(raise)
-		l.startController()
-		defer func() { l.kill() }()
-		l.checkBlocked("raised")
 	})
 }
 

@@ -70,7 +70,7 @@ func (l *lab) mustCommit(c state.Command) {
 // restore switches to an older record as if it were restored from an archive.
 func (l *lab) restore(old state.State) {
 	l.t.Helper()
-	worked := l.rec.State().WorkedIn()
+	worked := l.rec.State().Epoch
 	l.useOldRecord(old)
 	l.mustCommit(state.Command{Outdate: &state.Outdate{Why: state.OutcomeUnknown, Incomplete: true}})
 	l.mustCommit(state.Command{TakeUp: &state.BeginEpoch{Epoch: worked}})

@@ -63,9 +63,6 @@ func TestCephLoginsFollowTheSpec(t *testing.T) {
 		spy := &loginSpy{Driver: l.world}
 		l.drv = spy
 		l.wantCephKey("old")
-		if level := state.LevelOf(&l.spec, nil); level != state.LevelTeams {
-			t.Errorf("Ceph needs level %d", level)
-		}
 		l.startController()
 		defer l.kill()
 		l.wantInstances(1)

@@ -183,7 +183,7 @@ func TestWrittenDefaultTimeoutWaitsForItsLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
 		l.startController()
-		atLevel(scenario{setup: func(*lab) {}}, state.LevelFailover).setup(l)
+		l.beginAtFloor()
 		defer l.kill()
 		l.wantInstances(1)
 		l.apply()
@@ -199,7 +199,7 @@ func TestWrittenDefaultTimeoutWaitsForItsLevel(t *testing.T) {
 		if isRecorded() {
 			t.Error("older members get a field that they don't know")
 		}
-		l.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDefaults}})
+		l.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
 		if l.apply(); !isRecorded() {
 			t.Error("the timeout isn't recorded at its level")
 		}

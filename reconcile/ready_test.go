@@ -490,20 +490,6 @@ func (l *lab) userData(text string) spec.Secret {
 	return sealed
 }
 
-// Older members know no readiness check, so an update block must not make a plan need one.
-func TestNoCheckBelowItsLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		atLevel(scenario{setup: func(l *lab) { l.wantInstances(2) }}, state.LevelTeams).setup(l)
-		l.watched()
-		l.apply()
-		l.do(plan.Ask{Action: plan.AskMigrate, Cold: true, Instance: "instance.vm[0]"})
-		l.checkConverged()
-	})
-}
-
 // The revert of an edit arrives while its second guest is going back. The first guest must still be reverted.
 func TestRevertDuringAutoRevert(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -3,10 +3,7 @@ package reconcile_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -45,33 +42,6 @@ func TestVeryLongChainIsStreamed(t *testing.T) {
 		}
 		l.writeAll(200)
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume", Err: hypervisor.ErrNoSpace}) // has no fallback
-		l.do(restoreLatest)
-		l.checkSees("after the restore", want)
-	})
-}
-
-// Below LevelRealSize, a pool gets streamed files.
-func TestChainOfStreamedAndPlainFilesIsRestored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
-		l.mustCommit(state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f", Fleet: "default", Mode: state.Sim,
-			Level: state.LevelRealSize - 1,
-		}})
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, Pool: "pool.vms"}
-		l.apply()
-		l.writeAll(1)
-		streamed := l.backUpNow()
-		l.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDrift}})
-		want := l.writeAll(2)
-		if b := l.backUpNow(); streamed.IsPlain() || !b.IsPlain() || b.Parent != streamed.ID {
-			t.Fatalf("%+v doesn't mix formats with %+v", b, streamed)
-		}
-		l.writeAll(3)
 		l.do(restoreLatest)
 		l.checkSees("after the restore", want)
 	})

@@ -24,9 +24,6 @@ func (c *Controller) AdvanceRoll(ctx context.Context, req planner.RollRequest) (
 	}
 	defer c.hosts.Hold()()
 	s := &rollStep{c: c, st: c.rec.State(), roll: &state.Roll{}, waits: map[string]string{}}
-	if s.st.Level < state.LevelMaintenance {
-		return planner.RollResult{}, levelError{s.st.Level, state.LevelMaintenance}
-	}
 	if s.st.Site.Holds() && req.Step != planner.RollEnd {
 		return planner.RollResult{}, &state.Refusal{Code: state.WrongPhase, Message: state.SiteHeld}
 	}
@@ -103,7 +100,7 @@ func (s *rollStep) begin(ctx context.Context, req *planner.RollRequest) (string,
 	s.roll = &state.Roll{
 		MakeRoom: req.Options.MakeRoom || st.Whole().Scheduler.MakeRoom, AllowForeign: req.Options.Roll.AllowForeign,
 		NoReboot: req.NoReboot, NoRebalance: req.NoRebalance, Named: req.Options.Roll.Hosts,
-		NoCompare: req.Options.NoCompare && st.Level >= state.LevelFailover,
+		NoCompare: req.Options.NoCompare,
 	}
 	for n, wave := range plan.Waves {
 		for _, a := range wave.Hosts {

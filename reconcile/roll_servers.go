@@ -64,7 +64,7 @@ func (s *rollStep) handOver(ctx context.Context, wave []*state.RollHost) error {
 func (s *rollStep) offersOf(seen *observed.Fleet, host spec.Address) (offers []string, problem string) {
 	offers, problem = planner.Offers(s.st, seen, host)
 	for _, server := range s.servers.On(host) {
-		if server.Healthy && server.Guest == "" && s.st.Level >= state.LevelRealSize { // Older leaders list none.
+		if server.Healthy && server.Guest == "" {
 			offers = append(offers, "server "+server.Name)
 		}
 	}

@@ -34,5 +34,5 @@ func (c *Controller) relocateCommand(found state.Instance) *state.RecordFound {
 			break
 		}
 	}
-	return &state.RecordFound{Instances: []state.Instance{in}, By: "recovery", Known: st.Level >= state.LevelLifecycle}
+	return &state.RecordFound{Instances: []state.Instance{in}, By: "recovery", Known: true}
 }

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -67,24 +66,15 @@ func (l *lab) revokeWhileLeaving(in *state.Instance, fault sim.FaultKind) {
 
 // Once the source's disks are deleted, they must not be taken for ones that have changed since they were copied.
 func TestColdMigrationThatIsFinishedLateSurvivesACrash(t *testing.T) {
-	for _, level := range []uint32{state.LevelAdoption, state.Level} {
-		inLab(t, func(t *testing.T, l *lab) {
-			l.kill()
-			l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
-			_, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
-				ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: level,
-			}})
-			l.must(err)
-			l.startController()
-			in, want := l.stoppedGuest()
-			l.revokeWhileLeaving(in, sim.Lose)
-			l.startWithHook("clean", operation.After, func() { l.stop() })
-			time.Sleep(time.Hour)
-			l.kill()
-			l.resumeWork()
-			l.checkGuestSees(in.Address, want)
-		})
-	}
+	inLab(t, func(t *testing.T, l *lab) {
+		in, want := l.stoppedGuest()
+		l.revokeWhileLeaving(in, sim.Lose)
+		l.startWithHook("clean", operation.After, func() { l.stop() })
+		time.Sleep(time.Hour)
+		l.kill()
+		l.resumeWork()
+		l.checkGuestSees(in.Address, want)
+	})
 }
 
 func TestGuestThatIsStartedWhileItsMigrationIsFinishedLate(t *testing.T) {

@@ -330,44 +330,34 @@ func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
 }
 
 // A drain has made the replica's files the volumes', and the restore of the archive puts those files into the trash.
-// At level 13 the takeover can't give them to the volumes of a terminated guest, and only names them.
 func TestArchiveOlderThanAVolumesMoveOntoItsReplica(t *testing.T) {
-	for _, level := range []uint32{state.LevelDrift, state.Level} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			setup := func(l *lab) {
-				l.world.UseExactMarks()
-				if level < state.Level {
-					atLevel(scenario{setup: func(*lab) {}}, level).setup(l)
-				}
-				l.wantInstances(1)
-				l.volumes(1024, 0, 0)
-				l.applyOnFirst()
-				l.spec.Instances[0].Replica = &spec.Replica{Interval: time.Minute}
-				l.apply()
-				partnerLab{lab: l}.runRound()
-			}
-			inFailoverLab(t, setup, func(l *lab, _, _ []sim.Data) {
-				archive := l.rec.State()
-				partnerLab{lab: l}.swapHosts()
-				partnerLab{lab: l}.runRound()
-				l.applyEach(func(l *lab) { l.wantInstances(0) })
-				volumes := l.rec.State().Volumes
-				l.kill()
-				l.restore(archive)
-				notes := strings.Join(l.takeover(), "\n")
-				l.apply()
-				l.passDays(9)
-				for address, want := range volumes.All() {
-					has, _ := l.rec.State().Volumes.Get(address)
-					isNamed := level < state.LevelFailover && strings.Contains(notes, path.Base(want.Path)) &&
-						strings.Contains(notes, "upgrade all servers")
-					if has.Path != want.Path && !isNamed || !l.hasFile(want.Path) {
-						l.t.Errorf("the record has %s, want %s among %q\n%s", has.Path, want.Path, l.filesOn("kvm2"), notes)
-					}
-				}
-			})
-		})
+	setup := func(l *lab) {
+		l.world.UseExactMarks()
+		l.wantInstances(1)
+		l.volumes(1024, 0, 0)
+		l.applyOnFirst()
+		l.spec.Instances[0].Replica = &spec.Replica{Interval: time.Minute}
+		l.apply()
+		partnerLab{lab: l}.runRound()
 	}
+	inFailoverLab(t, setup, func(l *lab, _, _ []sim.Data) {
+		archive := l.rec.State()
+		partnerLab{lab: l}.swapHosts()
+		partnerLab{lab: l}.runRound()
+		l.applyEach(func(l *lab) { l.wantInstances(0) })
+		volumes := l.rec.State().Volumes
+		l.kill()
+		l.restore(archive)
+		notes := strings.Join(l.takeover(), "\n")
+		l.apply()
+		l.passDays(9)
+		for address, want := range volumes.All() {
+			has, _ := l.rec.State().Volumes.Get(address)
+			if has.Path != want.Path || !l.hasFile(want.Path) {
+				l.t.Errorf("the record has %s, want %s among %q\n%s", has.Path, want.Path, l.filesOn("kvm2"), notes)
+			}
+		}
+	})
 }
 
 func TestArchiveOlderThanTheEndOfAGuestThatBootsFromAVolume(t *testing.T) {

@@ -260,8 +260,8 @@ func TestTPMOfAnImageLeavesExistingGuestsAlone(t *testing.T) {
 		l.spec.Hosts[1].Capabilities = map[string]string{"unsupported_properties": "hw_tpm_version=2.0"}
 		l.applyOnFirst()
 		l.tpm()
-		if ops := l.plan().Operations; len(ops) > 0 || state.LevelOf(new(l.copySpec()), ops) >= state.LevelTeams {
-			t.Errorf("it needs the newest level, or the operations %+v", ops)
+		if ops := l.plan().Operations; len(ops) > 0 {
+			t.Errorf("it needs the operations %+v", ops)
 		}
 		l.apply()
 		for _, to := range []spec.Address{"host.kvm2", "host.kvm1"} {
@@ -271,9 +271,8 @@ func TestTPMOfAnImageLeavesExistingGuestsAlone(t *testing.T) {
 			}
 		}
 		l.newImage()
-		level := state.LevelOf(new(l.copySpec()), l.plan().Operations)
-		if l.apply(); l.only().TPM().IsZero() || level < state.LevelTeams {
-			t.Errorf("a rebuild at level %d gave it the TPM %s", level, l.only().TPM())
+		if l.apply(); l.only().TPM().IsZero() {
+			t.Error("a rebuild gave it no TPM")
 		}
 	})
 }

@@ -225,7 +225,6 @@ func TestUpgradeHoldsWhatDeadHostsHaveLeft(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l, loss := newLab(t, 2, false), hostLosses()[name]
 				l.startController()
-				atLevel(scenario{setup: func(*lab) {}}, state.LevelDrift).setup(l)
 				defer func() { l.kill() }()
 				loss.setup(l)
 				newest := l.readAll()
@@ -234,8 +233,13 @@ func TestUpgradeHoldsWhatDeadHostsHaveLeft(t *testing.T) {
 				l.passDays(days)
 				l.reviveFirst()
 				l.apply()
-				l.expectHeld()
-				l.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelFailover}})
+				l.rewriteRecord(func(st *state.State) {
+					for _, trash := range st.Trash.All() {
+						trash.Newer = false
+					}
+					st.Level = 13 // Its releases held nothing.
+					*st = st.Raised()
+				})
 				l.passDays(7)
 				if got := l.restoreBeside(); !slices.Equal(got, newest) {
 					t.Errorf("the second guest has %v, want %v\n%s", got, newest, l.dump())

@@ -4,9 +4,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -144,29 +142,6 @@ func TestPurgeOfADiskAndItsLayer(t *testing.T) {
 		done, err := l.purge("default")
 		if err != nil || len(done.Deleted) != 1 || l.hasFile(left.Files[0].Path) {
 			t.Errorf("%v %+v", err, done)
-		}
-	})
-}
-
-// TestPurgeWaitsForMembers: a member too old to know the command would halt.
-func TestPurgeWaitsForMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
-		if _, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim,
-			Level: state.LevelLifecycle}}); err != nil {
-			t.Fatal(err)
-		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l)
-		l.apply()
-		l.checkConverged()
-		if _, err := l.purge("default"); err == nil || !strings.Contains(err.Error(), "level") {
-			t.Errorf("%v", err)
 		}
 	})
 }

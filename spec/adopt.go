@@ -31,8 +31,3 @@ func NotCarriedFromNova() []string {
 		"Don't delete the server, its ports or its volumes in OpenStack; see docs/moving-in/from-nova.md.",
 	}
 }
-
-// SucceedsNova reports whether a host says that its nova-compute is off.
-func (s *Spec) SucceedsNova() bool {
-	return slices.ContainsFunc(s.Hosts, func(h Host) bool { return h.NovaComputeOff })
-}

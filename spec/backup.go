@@ -83,16 +83,6 @@ func (l BackupLimits) BandwidthOf(block Address, rules *Backup) int {
 	return min(own, cmp.Or(l.BandwidthMiBps, own))
 }
 
-// HasBackupPolicy reports whether the spec sets times of day or limits for backups.
-func (s *Spec) HasBackupPolicy() bool {
-	for i := range s.Instances {
-		if b := s.Instances[i].Backup; b != nil && (b.At != "" || b.TimeZone != "" || b.BandwidthMiBps != 0) {
-			return true
-		}
-	}
-	return s.Backup != BackupLimits{}
-}
-
 // Elsewhere reports whether the backups have a place of their own. b may be nil.
 func (b *Backup) Elsewhere() bool {
 	return b != nil && (b.Pool != "" || b.Folder != "" || b.Bucket != "")
@@ -123,11 +113,6 @@ func (b *Backup) Clone() *Backup {
 		return nil
 	}
 	return new(*b)
-}
-
-// HasBackupsElsewhere reports whether the backups of an instance go to a pool or a folder.
-func (s *Spec) HasBackupsElsewhere() bool {
-	return slices.ContainsFunc(s.Instances, func(in Instance) bool { return in.Backup.Elsewhere() })
 }
 
 // CheckBackupFolder returns an error unless a stack may keep backups in the folder. tenant is "" for the host stack. A

@@ -70,11 +70,3 @@ func (s *Spec) KeyOf(recipient string) *BackupKey {
 	}
 	return nil
 }
-
-// UsesOffsite reports whether the spec has buckets or keys for backups, or a quota that mentions them.
-func (s *Spec) UsesOffsite() bool {
-	return len(s.Buckets)+len(s.BackupKeys) > 0 || slices.ContainsFunc(s.Quotas, func(q Quota) bool {
-		_, set := q.Limits[QuotaBackupBuckets]
-		return set
-	})
-}

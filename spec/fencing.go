@@ -51,15 +51,3 @@ func (h *Host) Fences() []Fence {
 	slices.SortStableFunc(all, func(a, b Fence) int { return cmp.Compare(a.Level, b.Level) })
 	return all
 }
-
-// UsesFencing reports whether s has a fencing block, devices in levels, or an instance that is to be restored.
-func (s *Spec) UsesFencing() bool {
-	for i := range s.Instances {
-		if s.Instances[i].OnHostLoss == LossRestore {
-			return true
-		}
-	}
-	return s.Fencing != Fencing{} || slices.ContainsFunc(s.Hosts, func(h Host) bool {
-		return len(h.MoreFences) > 0 || h.Fence != nil && h.Fence.Level != 0
-	})
-}

@@ -52,20 +52,3 @@ func (s *Spec) HasRemoteGroups() bool {
 	}
 	return false
 }
-
-// IsRich reports whether the rule names a group, an ICMP type or a protocol number.
-func (r SecurityRule) IsRich() bool { return r.Group != "" || r.ICMP != "" || r.IsNumbered() }
-
-// HasRichFilters reports whether a rule IsRich, a NIC has Allow, or a network has settings for filters.
-func (s *Spec) HasRichFilters() bool {
-	for i := range s.Instances {
-		if slices.ContainsFunc(s.Instances[i].NICs, func(n NIC) bool { return len(n.Allow) > 0 }) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(s.Networks, func(n Network) bool {
-		return n.StrictFilters || n.VLANFiltering || len(n.TrustedStacks) > 0
-	}) || slices.ContainsFunc(s.SecurityGroups, func(g SecurityGroup) bool {
-		return slices.ContainsFunc(g.Rules, SecurityRule.IsRich)
-	})
-}

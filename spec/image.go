@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"path"
-	"slices"
 	"strings"
 )
 
@@ -129,17 +128,3 @@ func (i *Image) StandIn() string {
 
 // IsStandIn reports whether digest is a placeholder made by [Image.StandIn].
 func IsStandIn(digest string) bool { return strings.HasSuffix(digest, standInSuffix) }
-
-// WithoutContent returns s without the Written and Digest fields of its images, for older versions that don't identify
-// images by content. It doesn't modify s.
-func (s *Spec) WithoutContent() *Spec {
-	if !slices.ContainsFunc(s.Images, func(i Image) bool { return i.Written != "" || i.Digest != "" }) {
-		return s
-	}
-	plain := *s
-	plain.Images = slices.Clone(s.Images)
-	for i := range plain.Images {
-		plain.Images[i].Written, plain.Images[i].Digest = "", ""
-	}
-	return &plain
-}

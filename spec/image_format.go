@@ -66,14 +66,3 @@ func (i *Image) IsAppliance() bool { return i.Format == "ova" || i.Format == For
 func (i *Image) IsConverted() bool {
 	return slices.Contains(foreignFormats, i.Format) || i.Format == "raw" && i.IsCompressed()
 }
-
-// HasImportedImages reports whether an image has to be unpacked or converted, or says that it needn't.
-func (s *Spec) HasImportedImages() bool {
-	return slices.ContainsFunc(s.Images, func(i Image) bool { return i.Compression != "" || i.IsConverted() })
-}
-
-// ImportsAppliances reports whether an image is an OVF, or a volume is made from an image.
-func (s *Spec) ImportsAppliances() bool {
-	return slices.ContainsFunc(s.Images, func(i Image) bool { return i.Format == FormatOVF }) ||
-		slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.Image != "" })
-}

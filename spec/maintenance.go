@@ -52,8 +52,3 @@ const (
 	ByPromise Measure = "promised" // the memory and vCPUs of its flavor
 	ByLoad    Measure = "load"     // the memory and processor time that it uses
 )
-
-// HasMaintenance reports whether the policy makes room, checks survival or rebalances.
-func (s *Scheduler) HasMaintenance() bool {
-	return s.MakeRoom || s.Survive != nil || s.Rebalance != nil
-}

@@ -44,9 +44,6 @@ const (
 	PostCopy MigrationEnd = "post-copy"
 )
 
-// Hard reports whether m sets any option for migrations that don't converge.
-func (m *Migration) Hard() bool { return m.Timeout > 0 || m.OnTimeout != "" || m.NoAutoConverge }
-
 // NativeTLS says which migrations QEMU encrypts (Nova's live_migration_with_native_tls).
 type NativeTLS string
 

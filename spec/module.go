@@ -113,29 +113,3 @@ func (a Address) DefaultName() string {
 
 // IsModuleName reports whether a module can have that label.
 func IsModuleName(name string) bool { return isIdentifier(name) }
-
-// UsesModules reports whether any address of the spec is that of a module or lies in one.
-func (s *Spec) UsesModules() bool {
-	is := func(a Address) bool { return strings.HasPrefix(string(a.Local()), modulePrefix) }
-	for head := range s.Heads() {
-		if is(head.Address) {
-			return true
-		}
-	}
-	for _, m := range s.Moved {
-		if is(m.From) || is(m.To) {
-			return true
-		}
-	}
-	for _, r := range s.Removed {
-		if is(r.From) {
-			return true
-		}
-	}
-	for i := range s.Snapshots {
-		if is(s.Snapshots[i].Of()) {
-			return true
-		}
-	}
-	return false
-}

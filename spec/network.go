@@ -96,32 +96,6 @@ func (n *Network) NeedsGuestMulticast() bool {
 	return n.Macvtap != "" && (n.IPv6CIDR != "" || strings.Contains(n.CIDR, ":"))
 }
 
-// HasLinkSettings reports whether a network is isolated, or may have a router outside its subnets.
-func (s *Spec) HasLinkSettings() bool {
-	return slices.ContainsFunc(s.Networks, func(n Network) bool {
-		subnet, _ := netip.ParsePrefix(n.CIDR)
-		six, _ := netip.ParsePrefix(n.IPv6CIDR)
-		return n.OnLink || n.Isolated || (subnet.IsSingleIP() || six.IsSingleIP()) && n.HasRouterOutside()
-	})
-}
-
-// HasRichNetworks reports whether the spec has Open vSwitch, macvtap, IPv6 beside IPv4, static routes, VLAN tags or
-// several addresses on a NIC.
-func (s *Spec) HasRichNetworks() bool {
-	for i := range s.Networks {
-		if n := &s.Networks[i]; n.Unfiltered() != "" || n.IPv6CIDR != "" || len(n.Routes) > 0 {
-			return true
-		}
-	}
-	isRich := func(n NIC) bool { return n.VLAN != 0 || n.FixedIPv6 != "" || len(n.ExtraIPs) > 0 }
-	for i := range s.Instances {
-		if slices.ContainsFunc(s.Instances[i].NICs, isRich) {
-			return true
-		}
-	}
-	return false
-}
-
 // SameNet reports whether two blocks describe the same network: the same bridge, physical network, libvirt network or
 // device, and the same VLAN and subnets.
 func (n *Network) SameNet(o *Network) bool {

@@ -10,8 +10,8 @@ type Output struct {
 	Expression string `json:"expression,omitempty"`
 }
 
-// WithoutReviewData returns s without its outputs and Secret.Public, which only serve to show plans, and which older
-// versions don't know. It doesn't modify s.
+// WithoutReviewData returns s without its outputs and Secret.Public, which only serve to show plans.
+// It doesn't modify s.
 func (s *Spec) WithoutReviewData() *Spec {
 	plain := s.MapSecrets(func(secret Secret) Secret {
 		secret.Public = ""

@@ -3,7 +3,6 @@ package spec
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 )
@@ -70,12 +69,3 @@ func (r *Ready) Describe() string {
 // MayBeGuest reports whether a check may connect to an address. Loopback and link-local ones would lead to the
 // controller's own machine or to its metadata service, whichever network a spec puts them in.
 func MayBeGuest(ip netip.Addr) bool { return ip.Unmap().IsGlobalUnicast() }
-
-// UsesReadiness reports whether a group or a quota has a setting for readiness. The table of attributes covers instances.
-func (s *Spec) UsesReadiness() bool {
-	return slices.ContainsFunc(s.Groups, func(g ServerGroup) bool { return g.Update.Reverts() }) ||
-		slices.ContainsFunc(s.Quotas, func(q Quota) bool {
-			_, set := q.Limits[QuotaNetworkChecks]
-			return set
-		})
-}

@@ -34,23 +34,3 @@ func (n *Network) ReservedFrom(tenant string, a netip.Addr) string {
 	}
 	return n.Reserved(a)
 }
-
-// HasRoutingGuests reports whether a NIC may send from a subnet, or is the gateway of its network.
-func (s *Spec) HasRoutingGuests() bool {
-	networks := make(map[Address]*Network, len(s.Networks))
-	for i := range s.Networks {
-		networks[s.Networks[i].Address] = &s.Networks[i]
-	}
-	for i := range s.Instances {
-		for _, n := range s.Instances[i].NICs {
-			if n.AllowsSubnet() {
-				return true
-			}
-			if ips := n.FixedIPs(); len(ips) > 0 && networks[n.Network] != nil &&
-				slices.ContainsFunc(ips, networks[n.Network].IsGateway) {
-				return true
-			}
-		}
-	}
-	return false
-}

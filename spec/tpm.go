@@ -141,20 +141,3 @@ func (f *Flavor) HasSameSetup(o *Flavor) bool {
 	return f.IOLimits() == o.IOLimits() && f.Tuning() == o.Tuning() && same("hw:tpm_version") &&
 		same("hw:tpm_model") && f.RequiresSecureBoot() == o.RequiresSecureBoot()
 }
-
-// HasSetupOrTraits reports whether the flavor asks for limits, a TPM, Secure Boot or traits.
-func (f *Flavor) HasSetupOrTraits() bool {
-	return !f.HasSameSetup(&Flavor{}) || TraitRequests(f.ExtraSpecs) != nil
-}
-
-// UsesTraits reports whether a host has traits, or the properties of an image or instance ask for some.
-func (s *Spec) UsesTraits() bool {
-	asks := func(p map[string]string) bool { return len(p) > 0 && TraitRequests(p) != nil }
-	for i := range s.Instances {
-		if asks(s.Instances[i].Properties) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(s.Images, func(i Image) bool { return asks(i.Properties) }) ||
-		slices.ContainsFunc(s.Hosts, func(h Host) bool { return len(h.Traits) > 0 })
-}

@@ -3,13 +3,7 @@ package spec
 import (
 	"errors"
 	"fmt"
-	"slices"
 )
-
-// HasTransfers reports whether a removed block gives a guest to another stack.
-func (s *Spec) HasTransfers() bool {
-	return slices.ContainsFunc(s.Removed, func(r Removed) bool { return r.ToStack != "" })
-}
 
 // CheckToStack returns an error if the block can't give what it removes to the stack that it names.
 func (r *Removed) CheckToStack() error {

@@ -51,11 +51,6 @@ func (q *Quota) GrantsVLAN(physicalNetwork string, id int) bool {
 	})
 }
 
-// HasSegments reports whether a network has a segmentation_id.
-func (s *Spec) HasSegments() bool {
-	return slices.ContainsFunc(s.Networks, func(n Network) bool { return n.SegmentationID != 0 })
-}
-
 // VLANs yields the tag of each network and NIC that has one, with the address of its block.
 func (s *Spec) VLANs(yield func(int, Address) bool) {
 	for i := range s.Networks {

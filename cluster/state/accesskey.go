@@ -29,7 +29,7 @@ type AccessKey struct {
 }
 
 // PutAccessKey adds an access key to the token that its id names. With Reseal it replaces only the sealed text of an
-// existing key. It needs LevelClients.
+// existing key.
 type PutAccessKey struct {
 	ID      string      `json:"id"`
 	Secret  spec.Secret `json:"secret"`
@@ -40,7 +40,7 @@ type PutAccessKey struct {
 	From    string      `json:"from,omitempty"`
 }
 
-// RevokeAccessKey removes an access key. It needs LevelClients.
+// RevokeAccessKey removes an access key.
 type RevokeAccessKey struct {
 	ID      string `json:"id"`
 	By      string `json:"by,omitempty"`
@@ -80,7 +80,7 @@ func (st State) LiveAccessKeys(now time.Time) (keys []AccessKey) {
 }
 
 func (t *transition) putAccessKey(c *PutAccessKey) *Refusal {
-	if refused := t.requireLevel(LevelClients); refused != nil {
+	if refused := t.requireLevel(levelClients); refused != nil {
 		return refused
 	}
 	old, token := t.AccessKey(c.ID)
@@ -110,7 +110,7 @@ func (t *transition) putAccessKey(c *PutAccessKey) *Refusal {
 }
 
 func (t *transition) revokeAccessKey(c *RevokeAccessKey) *Refusal {
-	if refused := t.requireLevel(LevelClients); refused != nil {
+	if refused := t.requireLevel(levelClients); refused != nil {
 		return refused
 	}
 	key, token := t.AccessKey(c.ID)

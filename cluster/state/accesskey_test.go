@@ -8,14 +8,14 @@ import (
 )
 
 func TestAccessKeysBelongToTheirToken(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	put := func(id, stack, sealed string, reseal bool) Command {
 		secret := spec.Secret{HMAC: []byte("sum"), Sealed: []byte(sealed)}
 		return Command{PutAccessKey: &PutAccessKey{ID: id, Secret: secret, Stack: stack, Reseal: reseal}}
 	}
 	id := AccessKeyID("aa", "FIRST1")
 	m.mustRefuse(NotReady, put(id, "shop", "old", false))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelClients}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelClients}})
 	m.mustRefuse(Unknown, put(id, "shop", "old", false))
 	token := createTokenCommand("aa", Operator)
 	token.Tenant = "shop"

@@ -5,147 +5,147 @@ package state
 // names, so that the compiler asks for every column.
 var actionTable = []actionRow{
 	{Create, noRedefinition, !rolling, ignoresDisks, "creating", []variantRow{
-		{plain, "create", LevelMain, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
-		{kind(FromBackup), "restore", LevelDrift, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
-		{kind(Undelete), "undelete", LevelLifecycle, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
-		{kind(Unshelve), "unshelve", LevelLifecycle, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
+		{plain, "create", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
+		{kind(FromBackup), "restore", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
+		{kind(Undelete), "undelete", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
+		{kind(Unshelve), "unshelve", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
 	}},
 	{Terminate, noRedefinition, !rolling, usesRecordedDisks, "terminating", []variantRow{
-		{plain, "terminate", LevelMain, LaneMain, GuestEnded, DefinitionRemoved, ReadyUnchecked},
+		{plain, "terminate", Floor, LaneMain, GuestEnded, DefinitionRemoved, ReadyUnchecked},
 	}},
 	{Migrate, noRedefinition, !rolling, usesRecordedDisks, "migrating", []variantRow{
-		{kind(Live), "live migrate", LevelMain, LaneMain, GuestMoved, DefinitionKept, ReadyChecked},
-		{onto(Live), "live migrate", LevelDrift, LaneMain, GuestMoved, DefinitionKept, ReadyChecked},
-		{kind(Cold), "cold migrate", LevelMain, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
-		{onto(Cold), "cold migrate", LevelDrift, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
-		{kind(Evacuate), "evacuate", LevelLifecycle, LaneEvacuation, GuestRecovered, DefinitionReplaced, ReadyChecked},
-		{kind(RebuildElsewhere), "rebuild", LevelLifecycle, LaneMain, GuestRecovered, DefinitionReplaced, ReadyChecked},
-		{kind(RestoreElsewhere), "restore", LevelIdentity, LaneMain, GuestRecovered, DefinitionReplaced, ReadyChecked},
-		{onto(RestoreElsewhere), "failover", LevelDrift, LaneMain, GuestRecovered, DefinitionReplaced, ReadyChecked},
+		{kind(Live), "live migrate", Floor, LaneMain, GuestMoved, DefinitionKept, ReadyChecked},
+		{onto(Live), "live migrate", Floor, LaneMain, GuestMoved, DefinitionKept, ReadyChecked},
+		{kind(Cold), "cold migrate", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
+		{onto(Cold), "cold migrate", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
+		{kind(Evacuate), "evacuate", Floor, LaneEvacuation, GuestRecovered, DefinitionReplaced, ReadyChecked},
+		{kind(RebuildElsewhere), "rebuild", Floor, LaneMain, GuestRecovered, DefinitionReplaced, ReadyChecked},
+		{kind(RestoreElsewhere), "restore", Floor, LaneMain, GuestRecovered, DefinitionReplaced, ReadyChecked},
+		{onto(RestoreElsewhere), "failover", Floor, LaneMain, GuestRecovered, DefinitionReplaced, ReadyChecked},
 	}},
 	{StartUp, noRedefinition, !rolling, ignoresDisks, "starting", []variantRow{
-		{plain, "start", LevelMain, LaneMain, GuestStarted, DefinitionKept, ReadyChecked},
+		{plain, "start", Floor, LaneMain, GuestStarted, DefinitionKept, ReadyChecked},
 	}},
 	{Stop, noRedefinition, !rolling, ignoresDisks, "stopping", []variantRow{
-		{plain, "stop", LevelMain, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
-		{kind(Hard), "hard stop", LevelDrift, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
-		{kind(ForRestart), "shut down", LevelDefaults, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
+		{plain, "stop", Floor, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
+		{kind(Hard), "hard stop", Floor, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
+		{kind(ForRestart), "shut down", levelDefaults, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
 	}},
 	{Pause, noRedefinition, !rolling, ignoresDisks, "pausing", []variantRow{
-		{plain, "pause", LevelMain, LaneMain, GuestPaused, DefinitionKept, ReadyUnchecked},
+		{plain, "pause", Floor, LaneMain, GuestPaused, DefinitionKept, ReadyUnchecked},
 	}},
 	{Resume, noRedefinition, !rolling, ignoresDisks, "resuming", []variantRow{
-		{plain, "resume", LevelMain, LaneMain, GuestResumed, DefinitionKept, ReadyUnchecked},
+		{plain, "resume", Floor, LaneMain, GuestResumed, DefinitionKept, ReadyUnchecked},
 	}},
 	{Suspend, noRedefinition, !rolling, ignoresDisks, "suspending", []variantRow{
-		{plain, "suspend", LevelMain, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
+		{plain, "suspend", Floor, LaneMain, GuestStopped, DefinitionKept, ReadyUnchecked},
 	}},
 	{Redefine, redefines, !rolling, ignoresDisks, "", []variantRow{
-		{plain, "redefine", LevelMain, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
+		{plain, "redefine", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
 	}},
 	{RestoreDomain, redefines, !rolling, ignoresDisks, "restoring", []variantRow{
-		{plain, "restore", LevelMain, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
+		{plain, "restore", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
 	}},
 	{CacheImage, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "cache", LevelLifecycle, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "cache", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{ClaimHost, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "claim", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "claim", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Unclaim, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "unclaim", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "unclaim", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Forget, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
-		{plain, "forget", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "forget", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	// The adopt attribute raises the level of this one.
 	{Adopt, noRedefinition, !rolling, ignoresDisks, "being adopted", []variantRow{
-		{plain, "adopt", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(Again), "adopt again", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "adopt", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(Again), "adopt again", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Reboot, noRedefinition, rolling, ignoresDisks, "rebooting", []variantRow{
-		{kind(Soft), "soft reboot", LevelLifecycle, LaneMain, GuestRestarted, DefinitionKept, ReadyWatched},
-		{kind(Hard), "hard reboot", LevelLifecycle, LaneMain, GuestRestarted, DefinitionKept, ReadyWatched},
+		{kind(Soft), "soft reboot", Floor, LaneMain, GuestRestarted, DefinitionKept, ReadyWatched},
+		{kind(Hard), "hard reboot", Floor, LaneMain, GuestRestarted, DefinitionKept, ReadyWatched},
 	}},
 	{Resize, redefines, rolling, usesRecordedDisks, "resizing", []variantRow{
-		{plain, "resize", LevelLifecycle, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
-		{kind(Hot), "hot resize", LevelLifecycle, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
-		{kind(Revertible), "resize", LevelLifecycle, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
+		{plain, "resize", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
+		{kind(Hot), "hot resize", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
+		{kind(Revertible), "resize", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
 	}},
 	{TakeSnapshot, noRedefinition, !rolling, usesRecordedDisks, "being copied", []variantRow{
-		{plain, "snapshot", LevelLifecycle, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(OfDisks), "snapshot", LevelTeams, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(Elsewhere), "backup", LevelLifecycle, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "snapshot", Floor, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(OfDisks), "snapshot", Floor, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(Elsewhere), "backup", Floor, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Rebuild, exchangesDisks, rolling, checksDisks, "rebuilding", []variantRow{
-		{plain, "rebuild", LevelLifecycle, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
-		{kind(FromBackup), "restore", LevelLifecycle, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
+		{plain, "rebuild", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
+		{kind(FromBackup), "restore", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
 	}},
 	{Rescue, exchangesDisks, !rolling, checksDisks, "being rescued", []variantRow{
-		{plain, "rescue", LevelLifecycle, LaneMain, GuestRestarted, DefinitionReplaced, ReadyUnchecked},
+		{plain, "rescue", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyUnchecked},
 	}},
 	{Unrescue, exchangesDisks, !rolling, checksDisks, "ending its rescue", []variantRow{
-		{plain, "unrescue", LevelLifecycle, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
+		{plain, "unrescue", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
 	}},
 	{Shelve, noRedefinition, !rolling, checksDisks, "shelving", []variantRow{
-		{plain, "shelve", LevelLifecycle, LaneMain, GuestStopped, DefinitionReplaced, ReadyUnchecked},
+		{plain, "shelve", Floor, LaneMain, GuestStopped, DefinitionReplaced, ReadyUnchecked},
 	}},
 	{CopyShelvedImages, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "replicate", LevelTeams, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "replicate", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Confirm, redefines, !rolling, checksDisks, "", []variantRow{
-		{plain, "confirm", LevelLifecycle, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "confirm", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Revert, exchangesDisks, !rolling, checksDisks, "being reverted", []variantRow{
-		{plain, "revert", LevelLifecycle, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
-		{kind(Rebuilt), "revert", LevelContent, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
+		{plain, "revert", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
+		{kind(Rebuilt), "revert", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
 	}},
 	{Rewire, redefines, !rolling, checksDisks, "rewiring", []variantRow{
-		{plain, "rewire", LevelAdoption, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
+		{plain, "rewire", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
 	}},
 	{CreateVolume, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "create-volume", LevelLifecycle, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(Undelete), "undelete", LevelLifecycle, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(FromImage), "create-volume", LevelLifecycle, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(FromSnapshot), "create-volume", LevelTeams, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(FromBackup), "restore", LevelDrift, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "create-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(Undelete), "undelete", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(FromImage), "create-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(FromSnapshot), "create-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(FromBackup), "restore", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{DeleteVolume, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "delete-volume", LevelLifecycle, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "delete-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{GrowVolume, noRedefinition, !rolling, ignoresDisks, "growing", []variantRow{
-		{plain, "grow-volume", LevelLifecycle, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "grow-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{Attach, noRedefinition, !rolling, ignoresDisks, "attaching", []variantRow{
-		{plain, "attach", LevelLifecycle, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
+		{plain, "attach", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
 	}},
 	{Detach, noRedefinition, !rolling, ignoresDisks, "detaching", []variantRow{
-		{plain, "detach", LevelLifecycle, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
+		{plain, "detach", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
 	}},
 	{RestoreVolume, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "restore-volume", LevelTeams, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "restore-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{MoveDisks, redefines, !rolling, checksDisks, "moving disks", []variantRow{
-		{plain, "move-disks", LevelAdoption, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "move-disks", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{PlaceReplica, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
-		{plain, "place-replica", LevelDrift, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "place-replica", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{PutBack, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
-		{plain, "put-back", LevelDrift, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "put-back", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{DeliverKey, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
-		{plain, "deliver-key", LevelFailover, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "deliver-key", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{CheckReady, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
-		{plain, "readiness check", LevelRealSize, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
-		{kind(Lenient), "readiness check", LevelRealSize, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
+		{plain, "readiness check", Floor, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
+		{kind(Lenient), "readiness check", Floor, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
 	}},
 	// levelOfFeatures raises the level of every operation that has a Backup.
 	{TendBackups, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{kind(VerifyBackups), "verify", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(DiscardBackups), "discard", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(ScanBackups), "scan", LevelMain, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(VerifyBackups), "verify", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(DiscardBackups), "discard", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(ScanBackups), "scan", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 }
 
@@ -211,6 +211,6 @@ func (a Action) row() actionRow {
 func (v *variantRow) of(a Action) Variant {
 	return Variant{
 		Action: a, Kind: v.key.kind, OntoReplica: v.key.ontoReplica,
-		Name: v.name, Level: v.level, Lane: v.lane, Guest: v.guest, Definition: v.definition, Readiness: v.readiness,
+		Name: v.name, level: v.level, Lane: v.lane, Guest: v.guest, Definition: v.definition, Readiness: v.readiness,
 	}
 }

@@ -23,14 +23,14 @@ type Found struct {
 	Digest    string     `json:"digest"` // of the definition
 	Obstacles []Obstacle `json:"obstacles,omitempty"`
 	// Autostart is set while the domain has libvirt's autostart. MovedOff is set if a guest with Instance.Autostart was
-	// moved while it was off, and wasn't seen running since: it looks as after a reboot. Both need LevelIdentity.
+	// moved while it was off, and wasn't seen running since: it looks as after a reboot.
 	Autostart bool `json:"autostart,omitempty"`
 	MovedOff  bool `json:"moved_off,omitempty"`
-	// TPM is the version of its emulated TPM, if the state of that can be copied. It needs LevelRealSize.
+	// TPM is the version of its emulated TPM, if the state of that can be copied.
 	TPM string `json:"tpm,omitempty"`
-	// Nova is set while the domain is as OpenStack Nova made it. It needs LevelRealSize.
+	// Nova is set while the domain is as OpenStack Nova made it.
 	Nova bool `json:"nova,omitempty"`
-	// StartJudged is set if Obstacles include those to its next start. It needs LevelDrift.
+	// StartJudged is set if Obstacles include those to its next start.
 	StartJudged bool `json:"start_judged,omitempty"`
 }
 
@@ -54,11 +54,11 @@ type Obstacle struct {
 	Why      string  `json:"why"`
 	Cure     string  `json:"cure,omitempty"`
 	// Subject is the part of the guest that it is about, as ignore_obstacles names it. Maybe is set if the host can't
-	// tell whether the ability is lacking. Both need LevelDrift.
+	// tell whether the ability is lacking.
 	Subject string `json:"subject,omitempty"`
 	Maybe   bool   `json:"maybe,omitempty"`
 	// NetworkDisk is set if the obstacle is a disk that a server outside the declared pools provides. The record holds
-	// nothing else about such a disk, because it has no path. It needs LevelFailover.
+	// nothing else about such a disk, because it has no path.
 	NetworkDisk bool `json:"network_disk,omitempty"`
 }
 
@@ -165,7 +165,7 @@ func (st State) isVolumeFile(file string) bool {
 func (t *transition) syncedDisks(disks []Disk) (synced []Disk) {
 	for i := range disks {
 		p := disks[i].Pool
-		if disks[i].IsVolume() && t.Level >= LevelAdoption { // A migration goes by it.
+		if disks[i].IsVolume() && t.Level >= levelAdoption { // A migration goes by it.
 			p = disks[i].Volume.Pool
 		}
 		if p.Path == "" || t.isPoolShared(p) == p.Shared {
@@ -184,7 +184,7 @@ func (t *transition) syncedDisks(disks []Disk) (synced []Disk) {
 }
 
 // Refresh records the current definition of an adopted guest. People go on editing it with other tools, and an external
-// snapshot even changes the path of a disk. It needs LevelAdoption.
+// snapshot even changes the path of a disk.
 type Refresh struct {
 	Instance spec.Address `json:"instance"`
 	UUID     string       `json:"uuid"`
@@ -195,7 +195,7 @@ type Refresh struct {
 	Machine    string `json:"machine,omitempty"`
 	CPU        string `json:"cpu,omitempty"`
 	// Autostart, if set, makes the command one for a guest that novaplan built or that has AskedAutostart, of which it
-	// records nothing else. It needs LevelDrift.
+	// records nothing else.
 	Autostart *bool `json:"autostart,omitempty"`
 }
 
@@ -232,7 +232,7 @@ func (st State) Refreshed(c *Refresh) (State, bool) {
 }
 
 func (t *transition) refresh(c *Refresh) *Refusal {
-	if refused := t.requireLevel(LevelAdoption); refused != nil {
+	if refused := t.requireLevel(levelAdoption); refused != nil {
 		return refused
 	}
 	if next := t.refreshed(c); next != nil {
@@ -246,7 +246,7 @@ func (o *Operation) Brings() bool { return o.Action == Create || o.Action == Ado
 
 // prepareAdoption checks an adoption, and gives the guest the next incarnation of its address.
 func (t *transition) prepareAdoption(op *Operation, c *Approve) *Refusal {
-	if refused := t.requireLevel(LevelAdoption); refused != nil || op.Kind == Again {
+	if refused := t.requireLevel(levelAdoption); refused != nil || op.Kind == Again {
 		return refused
 	}
 	if op.Build == nil || op.Build.Found == nil || uuid.Validate(op.Build.UUID) != nil || op.Instance.Tenant() != "" {
@@ -262,10 +262,10 @@ func (t *transition) prepareAdoption(op *Operation, c *Approve) *Refusal {
 // noteForgotten keeps the generation of a guest that is given back. If it is adopted again, the definitions that other
 // hosts still have of it must count as older. Its room counts as foreign at once, because it stays on its host.
 func (t *transition) noteForgotten(in *Instance) {
-	if t.Level >= LevelIdentity {
+	if t.Level >= levelIdentity {
 		t.Forgotten = t.Forgotten.With(in.UUID, in.Generation)
 	}
-	if _, known := t.Hosts.Get(string(in.Host)); known && t.Level >= LevelRealSize {
+	if _, known := t.Hosts.Get(string(in.Host)); known && t.Level >= levelRealSize {
 		h := t.hostCopy(in.Host)
 		room := Usage{VCPUs: in.Size.VCPUs, MemoryMiB: in.Size.MemoryMiB, Instances: 1}
 		h.Inventory.Foreign = h.Inventory.Foreign.Plus(room)

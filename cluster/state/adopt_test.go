@@ -31,7 +31,7 @@ func exerciseAdoption(t *testing.T) *machine {
 		}}
 	m.mustRefuse(NotReady, m.approval(s, adoptOp("2-1")))
 	m.mustRefuse(NotReady, Command{Refresh: &refresh})
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelAdoption}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelAdoption}})
 	s.Instances = []spec.Instance{{Address: "instance.old", Adopt: &spec.Adopt{UUID: adoptedUUID}}}
 
 	approve := func(s *spec.Spec, ops ...Operation) {

@@ -28,7 +28,7 @@ func Apply(st State, e Entry) (State, Result) {
 	if refused != nil {
 		return before.indexedLike(&st), Result{Index: e.Index, Refused: refused}
 	}
-	if t.Level >= LevelDrift && t.Hosts != before.Hosts { // Propose does this for an edit of the spec.
+	if t.Level >= levelDrift && t.Hosts != before.Hosts { // Propose does this for an edit of the spec.
 		t.renewAwaitingTrash(before)
 	}
 	return t.indexedLike(&st), Result{Index: e.Index, First: t.original}
@@ -184,20 +184,6 @@ func (t *transition) bootstrap(c *Bootstrap) *Refusal {
 	}
 	t.Level, t.Mode, t.ClusterID, t.Fleet = c.Level, c.Mode, c.ClusterID, c.Fleet
 	t.addEvent(Event{Kind: "record", Message: "the record begins"})
-	return nil
-}
-
-func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
-	if c.Level <= t.Level {
-		return refuse(Invalid, "level %d is in force, %d is not above it", t.Level, c.Level)
-	}
-	t.initEpoch(c.Level)
-	t.initTokenTracking(c.Level)
-	t.initHistoryParts(c.Level)
-	t.holdEarlierLosses(c.Level)
-	t.clampEarlierJumps(c.Level)
-	t.Level = c.Level
-	t.addEvent(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})
 	return nil
 }
 

@@ -22,7 +22,7 @@ type machine struct {
 
 func newMachine(t testing.TB) *machine {
 	m := &machine{t: t, now: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)}
-	m.must(Command{Bootstrap: &Bootstrap{ClusterID: testCluster, Fleet: "default", Mode: Sim, Level: 1}})
+	m.must(Command{Bootstrap: &Bootstrap{ClusterID: testCluster, Fleet: "default", Mode: Sim, Level: levelFirst}})
 	return m
 }
 
@@ -247,3 +247,6 @@ func TestSnapshotRestoresAndIsDeterministic(t *testing.T) {
 		t.Error("the snapshot of a restored state has other bytes")
 	}
 }
+
+// levelFirst is the level of the first release.
+const levelFirst = 4

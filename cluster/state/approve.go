@@ -12,7 +12,7 @@ import (
 
 // putChunk stores a chunk after checking its size and digest.
 func (t *transition) putChunk(c *PutChunk) *Refusal {
-	if c.Sweep && t.Level >= LevelTeams {
+	if c.Sweep && t.Level >= levelTeams {
 		t.dropChunks(t.allChunks())
 		return nil
 	}
@@ -37,8 +37,8 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if t.Site.Holds() {
 		return refuse(WrongPhase, SiteHeld)
 	}
-	if c.Tenant && t.Level < LevelStacks {
-		return t.requireLevel(LevelStacks)
+	if c.Tenant && t.Level < levelStacks {
+		return t.requireLevel(levelStacks)
 	}
 	if head := t.Head(c.TenantName()); c.Base != head {
 		return refuse(Stale, "the plan was made for revision %d, revision %d is in force", c.Base, head)
@@ -58,7 +58,7 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if refused := t.consumePendingPlan(c); refused != nil {
 		return refused
 	}
-	if c.Manifest != nil && t.Level >= LevelServed {
+	if c.Manifest != nil {
 		t.supersedePlans(c.Stack, fmt.Sprintf("revision %d", t.Revision))
 	}
 	t.endHoldByApproval(c)
@@ -236,8 +236,8 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 	op.Phase, op.Epoch, op.Attempt, op.Steps, op.Error = Pending, 0, 0, nil, ""
 	op.Revision, op.Approved = t.Revision, t.Time
 	op.Request = cmp.Or(op.Request, c.Request)
-	if op.Holds() != nil && t.Level < LevelTeams {
-		return t.requireLevel(LevelTeams)
+	if op.Holds() != nil && t.Level < levelTeams {
+		return t.requireLevel(levelTeams)
 	}
 	if refused := t.checkReplicaUse(op); refused != nil {
 		return refused
@@ -357,7 +357,7 @@ func (t *transition) pruneOperations(tenant string) {
 	}
 	if len(recent) > maxFinished {
 		slices.SortStableFunc(recent, func(a, b *Operation) int { return a.Ended.Compare(b.Ended) })
-		if t.Level >= LevelDrift {
+		if t.Level >= levelDrift {
 			recent = uneventfulFirst(recent)
 		}
 		for _, op := range recent[:len(recent)-maxFinished] {
@@ -382,9 +382,6 @@ func (t *transition) pruneOperations(tenant string) {
 // exceptManualCancels removes from old the manually cancelled operations that are still the latest of their subject.
 // They stay in the record so that no controller retries the work automatically.
 func (t *transition) exceptManualCancels(old []string) []string {
-	if t.Level < LevelLifecycle {
-		return old
-	}
 	last := map[spec.Address]string{}
 	for _, id := range old {
 		if op, _ := t.Operations.Get(id); op.WasCancelledByHand() {

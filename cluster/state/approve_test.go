@@ -133,7 +133,7 @@ func TestMovedBlocks(t *testing.T) {
 func TestVolumesOfAMovedHostTakeItsSpace(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 1))
 	m.st.Volumes = m.st.Volumes.With("volume.data", &Volume{Address: "volume.data", Host: h0, Bytes: 1 << 30})
-	m.st.Level = LevelContent
+	m.st.Level = levelContent
 	tr := transition{State: m.st.Reindex()}
 	tr.renameHosts(map[spec.Address]spec.Address{h0: "host.new"})
 	if mib, _ := tr.index.poolUsage.Get(PoolKey("host.new", Pool{})); mib != 1024 {
@@ -213,7 +213,6 @@ func TestProposeIsWhatApproveDoes(t *testing.T) {
 // remembers that the last one was cancelled.
 func TestCancelledIsRememberedUntilSomethingElseIsDone(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 2))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	m.take(nil, createOp("1", web0, h0), createOp("2", web1, h0))
 	m.must(Command{Cancel: &Cancel{Operations: []string{"1"}, Reason: CancelledByHand}})
 	m.must(Command{Cancel: &Cancel{Operations: []string{"2"}, Reason: "no longer planned"}})

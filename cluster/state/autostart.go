@@ -42,12 +42,12 @@ func (st State) WantsAutostart(in *Instance) bool {
 }
 
 // MayAutostartTwice reports whether a guest's dead host could start it again when it returns. The guest must not be
-// started elsewhere then. It is false below LevelFailover, where nobody could rule that out.
+// started elsewhere then.
 func (st State) MayAutostartTwice(in *Instance) bool {
 	if h, ok := st.Hosts.Get(string(in.Host)); ok && (h.NoAutostart || h.Gone) || mutant.IgnoreAutostart {
 		return false
 	}
-	return st.Level >= LevelFailover && (in.HasAutostart() || st.AsksAutostart(in.Address))
+	return in.HasAutostart() || st.AsksAutostart(in.Address)
 }
 
 // noteAskedAutostart sets AskedAutostart of an instance that an operation may just have brought.
@@ -68,7 +68,7 @@ func (st State) withAutostart(in *Instance, on bool) *Instance {
 		return nil
 	case in.AskedAutostart:
 		next.AskedAutostart = false
-	case in.Found != nil || in.Autostart == on || st.Level < LevelDrift:
+	case in.Found != nil || in.Autostart == on || st.Level < levelDrift:
 		return nil
 	}
 	next.Autostart = on
@@ -83,7 +83,7 @@ type RuleOutAutostart struct {
 }
 
 func (t *transition) ruleOutAutostart(c *RuleOutAutostart) *Refusal {
-	if refused := t.requireLevel(LevelFailover); refused != nil {
+	if refused := t.requireLevel(levelFailover); refused != nil {
 		return refused
 	}
 	if refused := t.checkMachine(c.Host, c.URI); refused != nil {
@@ -113,7 +113,7 @@ func (t *transition) expireNoAutostart() {
 
 // TakeOverAutostart notes in a copy of an adopted guest that op has moved it, and left libvirt's autostart off.
 func (st State) TakeOverAutostart(op *Operation, in *Instance) {
-	if in.Found == nil || st.Level < LevelIdentity {
+	if in.Found == nil || st.Level < levelIdentity {
 		return
 	}
 	in.Autostart = in.Autostart || op.hasStep(StepAutostarted) || op.Kind.FromDead() && in.Found.Autostart

@@ -38,7 +38,7 @@ func (st State) BackupHost(op *Operation) spec.Address {
 // StreamsToBucket reports whether an operation is a backup that reads its disks only as fast as a bucket takes them.
 // Such backups have turns of their own, on each host and in the fleet, so that a slow uplink holds up no others.
 func (st State) StreamsToBucket(op *Operation) bool {
-	return st.Level >= LevelDrift && op.Kind == Elsewhere && op.Backup != nil && op.Backup.Store.Bucket != ""
+	return st.Level >= levelDrift && op.Kind == Elsewhere && op.Backup != nil && op.Backup.Store.Bucket != ""
 }
 
 // checkBackupLimit limits the backups that read disks on each host. As many again may be storing what they have read,
@@ -63,7 +63,7 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 		if t.BackupHost(other) != host {
 			continue
 		}
-		if running++; most == 1 && (op.Owner() == "" || op.Owner() == other.Owner() || t.Level < LevelDrift) {
+		if running++; most == 1 && (op.Owner() == "" || op.Owner() == other.Owner() || t.Level < levelDrift) {
 			return refuse(LimitReached, "%s is being copied, and %s does that one at a time", other.Subject(), host)
 		}
 	}
@@ -88,7 +88,7 @@ func (st State) Rotates(s *DiskSnapshot) bool {
 }
 
 // StepUnsoundPrefix, followed by the path of a scheduled snapshot, is committed by the operation that takes the next
-// one if that file is missing, truncated or out of reach. From LevelIdentity on, such a snapshot displaces no other.
+// one if that file is missing, truncated or out of reach. Such a snapshot displaces no other.
 const StepUnsoundPrefix = "unsound "
 
 // rotateBackups discards the oldest scheduled snapshots of an instance beyond the number that its backup block keeps.
@@ -108,7 +108,7 @@ func (t *transition) rotateBackups(op *Operation, made *DiskSnapshot) {
 	})
 	keep, sound := max(1, backup.Keep), 0
 	for i, s := range all {
-		if t.Level < LevelIdentity || !slices.Contains(op.Steps, StepUnsoundPrefix+s.Disk.Path) {
+		if t.Level < levelIdentity || !slices.Contains(op.Steps, StepUnsoundPrefix+s.Disk.Path) {
 			if sound++; sound <= keep {
 				continue
 			}

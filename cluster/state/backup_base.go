@@ -42,12 +42,12 @@ func (b *Backup) AddTo(n int, parent *Backup) {
 	}
 }
 
-// HasMovedDisk reports whether a disk has a BasePath. A record below LevelDrift can't keep such a backup.
+// HasMovedDisk reports whether a disk has a BasePath. A record below levelDrift can't keep such a backup.
 func (b *Backup) HasMovedDisk() bool {
 	return slices.ContainsFunc(b.Disks, func(d BackupDisk) bool { return d.BasePath != "" })
 }
 
-// dropSums removes what a record below LevelDrift can't keep of comparisons. A scan may find that in a manifest.
+// dropSums removes what a record below levelDrift can't keep of comparisons. A scan may find that in a manifest.
 func (b *Backup) dropSums() {
 	b.Disks = slices.Clone(b.Disks)
 	for n := range b.Disks {

@@ -25,13 +25,13 @@ type BackupStore struct {
 	Folder string       `json:"folder,omitempty"` // if it is relative, then to the controller's folder for backups
 	Pool   Pool         `json:"pool,omitzero"`
 	Host   spec.Address `json:"host,omitempty"` // that has the pool; any host for a shared one
-	// Bucket is a spec.Bucket.URL. It and the fields below need LevelRealSize.
+	// Bucket is a spec.Bucket.URL.
 	Bucket string `json:"bucket,omitempty"`
 	// Key is the public key to which a backup's files in the store are encrypted, or "".
 	Key string `json:"key,omitempty"`
 	// Managed marks a copy that copy_to has made. It is deleted with its backup.
 	Managed bool `json:"managed,omitempty"`
-	// Dir is the subfolder of the store that has a backup's files, or "" for its top. It needs LevelDrift.
+	// Dir is the subfolder of the store that has a backup's files, or "" for its top.
 	Dir string `json:"dir,omitempty"`
 }
 
@@ -91,13 +91,12 @@ type Backup struct {
 	Checked time.Time    `json:"checked,omitzero"`  // when its files were last read
 	Damage  string       `json:"damage,omitempty"`  // what was wrong with them then
 	// Origin is set if another fleet has made the backup; see State.OriginOf. Its files are never deleted. Copies are
-	// further stores with all its files, from a scan or from copy_to. Both need LevelIdentity.
+	// further stores with all its files, from a scan or from copy_to.
 	Origin *BackupOrigin `json:"origin,omitempty"`
 	Copies []BackupStore `json:"copies,omitempty"`
-	// MadeOn is the host that the guest had. It needs LevelRealSize.
+	// MadeOn is the host that the guest had.
 	MadeOn spec.Address `json:"made_on,omitempty"`
 	// Unreadable says why its files couldn't be read at the time Tried, which is after Checked. They may well be sound.
-	// Both need LevelDrift.
 	Unreadable string    `json:"unreadable,omitempty"`
 	Tried      time.Time `json:"tried,omitzero"`
 }
@@ -117,7 +116,7 @@ type BackupDisk struct {
 
 	WhyFull FullReason `json:"why_full,omitempty"`
 
-	// Sums is "sha256:..." of the list of its clusters' checksums, or "". It and the next two need LevelDrift.
+	// Sums is "sha256:..." of the list of its clusters' checksums, or "".
 	Sums string `json:"sums,omitempty"`
 	// Compared says that the increment was found by reading the whole disk, because no bitmap had the changes.
 	Compared bool `json:"compared,omitempty"`
@@ -137,19 +136,19 @@ type BackupGuest struct {
 	NICs       []NIC             `json:"nics,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // those of an image that shape hardware
 	Adopted    bool              `json:"adopted,omitempty"`
-	Root       *RootImage        `json:"root,omitempty"` // nil if unknown; needs LevelRealSize
-	// PCI is the part of Instance.PCI that concerns the NICs. It needs LevelRealSize.
+	Root       *RootImage        `json:"root,omitempty"` // nil if unknown
+	// PCI is the part of Instance.PCI that concerns the NICs.
 	PCI map[string]string `json:"pci,omitempty"`
-	// SecurityGroups are those of its block, and Open says that it had none. Without either, they are unknown. These
-	// fields and RestoredIn, which is that of the instance or volume, need LevelDrift.
+	// SecurityGroups are those of its block, and Open says that it had none. Without either, they are unknown.
+	// RestoredIn is that of the instance or volume.
 	SecurityGroups []spec.Address `json:"security_groups,omitempty"`
 	Open           bool           `json:"open,omitempty"`
 	RestoredIn     string         `json:"restored_in,omitempty"`
-	// These are what its block asked for, and need LevelDrift. Buses has Attached.Bus by the volumes' serial numbers.
+	// These are what its block asked for. Buses has Attached.Bus by the volumes' serial numbers.
 	SMBIOSUUID    string            `json:"smbios_uuid,omitempty"`
 	NoConfigDrive bool              `json:"no_config_drive,omitempty"`
 	Buses         map[string]string `json:"buses,omitempty"`
-	// Keys are those that novaplan had given the guest, or nil if they are unknown. It needs LevelDefaults.
+	// Keys are those that novaplan had given the guest, or nil if they are unknown. It needs levelDefaults.
 	Keys *DeliveredKey `json:"keys,omitempty"`
 	// Shape is nil if it is unknown.
 	Shape *Shape `json:"shape,omitempty"`
@@ -162,23 +161,18 @@ type BackupJob struct {
 	Disk    string       `json:"disk,omitempty"`    // the only disks to restore; see ParseDiskChoices
 	Store   BackupStore  `json:"store,omitzero"`    // to write to, to scan, or to prefer in a restore
 	Asked   bool         `json:"asked,omitempty"`   // a command wants the backup, not the schedule
-	// CopyTo is the bucket that gets a copy of the new backup, if any. It needs LevelRealSize.
+	// CopyTo is the bucket that gets a copy of the new backup, if any.
 	CopyTo BackupStore `json:"copy_to,omitzero"`
-	// Full ends the chain early, to spread full copies over the nights. It needs LevelRealSize.
+	// Full ends the chain early, to spread full copies over the nights.
 	Full bool `json:"full,omitempty"`
-	// Snapshot is what a restore brings back instead of a backup. It needs LevelIdentity.
+	// Snapshot is what a restore brings back instead of a backup.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
 	// Into says for a RestoreElsewhere which disk of the backup, by its name, goes to which position in Instance.Disks.
 	Into map[string]int `json:"into,omitempty"`
-	// Released is set by the step StepReadPrefix. After the operation's end, see UnstoredBackups. It needs LevelDrift.
+	// Released is set by the step StepReadPrefix. After the operation's end, see UnstoredBackups.
 	Released *Released `json:"released,omitempty"`
 	// Awaited replaces its stack's part of State.Awaited when the operation is approved.
 	Awaited []spec.Address `json:"awaited,omitempty"`
-}
-
-// needsLevelFailover reports whether the job, which may be nil, has something that older members would ignore.
-func (j *BackupJob) needsLevelFailover() bool {
-	return j != nil && (j.Snapshot != nil && j.Snapshot.Trash != "" || len(j.Awaited) > 0)
 }
 
 // BackupNews lists the backups that a step has added, verified or deleted.
@@ -186,7 +180,7 @@ type BackupNews struct {
 	Put     []Backup          `json:"put,omitempty"`
 	Checked map[string]string `json:"checked,omitempty"` // the damage by ID; "" for none
 	Drop    []string          `json:"drop,omitempty"`
-	// Unreadable has the error by ID. It needs LevelDrift.
+	// Unreadable has the error by ID.
 	Unreadable map[string]string `json:"unreadable,omitempty"`
 }
 
@@ -212,19 +206,19 @@ func (t *transition) noteBackups(news *BackupNews) {
 		if b.At.After(t.Time) { // A time in the future would put off the next backup, and displace later ones.
 			b.At = t.Time
 		}
-		if t.Level < LevelRealSize {
+		if t.Level < levelRealSize {
 			b.dropReasons()
 		}
-		if t.Level < LevelDrift {
+		if t.Level < levelDrift {
 			b.dropSums()
 			b.Guest.SecurityGroups, b.Guest.Open, b.Guest.RestoredIn = nil, false, ""
 		}
-		if t.Level < LevelDefaults {
+		if t.Level < levelDefaults {
 			b.Guest.Keys, b.Guest.Shape = nil, nil
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
 	}
-	if len(news.Put) > 0 && (t.Level < LevelDrift || slices.ContainsFunc(news.Put, t.mayHaveOldAddress)) {
+	if len(news.Put) > 0 && (t.Level < levelDrift || slices.ContainsFunc(news.Put, t.mayHaveOldAddress)) {
 		t.followInstances()
 	}
 	for _, id := range slices.Sorted(maps.Keys(news.Checked)) {
@@ -236,7 +230,7 @@ func (t *transition) noteBackups(news *BackupNews) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(news.Unreadable)) {
-		if old, ok := t.Backups.Get(id); ok && t.Level >= LevelDrift {
+		if old, ok := t.Backups.Get(id); ok && t.Level >= levelDrift {
 			b := *old
 			b.Tried, b.Unreadable = t.Time, news.Unreadable[id]
 			t.Backups = t.Backups.With(id, &b)
@@ -264,7 +258,7 @@ func (t *transition) followInstances() {
 	for _, in := range t.Instances.All() {
 		now[in.UUID] = in.Address
 	}
-	if t.Level >= LevelDrift {
+	if t.Level >= levelDrift {
 		for _, s := range t.Shelved.All() {
 			now[s.Instance.UUID] = s.Instance.Address
 		}
@@ -309,9 +303,4 @@ func (t *transition) checkBackupJob(op *Operation) *Refusal {
 		}
 	}
 	return nil
-}
-
-// usesBackupStores reports whether a spec or operations use backups that are kept elsewhere.
-func usesBackupStores(s *spec.Spec, ops []Operation) bool {
-	return s.HasBackupsElsewhere() || slices.ContainsFunc(ops, func(op Operation) bool { return op.Backup != nil })
 }

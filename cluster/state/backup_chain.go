@@ -109,11 +109,6 @@ const (
 	chainCopies = 4
 )
 
-// HasOpenChains reports whether the length of chains under these rules follows from their age and their changes.
-func (st State) HasOpenChains(rules *spec.Backup) bool {
-	return st.Level >= LevelDrift && rules.FullEvery == 0
-}
-
 // ChainEnd returns why a backup that is made now can't add to a result of Chain, or "" if it can.
 //
 // Without full_every, a chain ends when its increments add up to its full copy, when it is a month old and they add up
@@ -123,11 +118,11 @@ func (st State) HasOpenChains(rules *spec.Backup) bool {
 // fewer backups than its quota of snapshots would give it in such chains. The quota thus shortens chains, and never
 // refuses a backup.
 func (st State) ChainEnd(chain []*Backup, rules *spec.Backup, now time.Time) FullReason {
-	isOpen := st.HasOpenChains(rules)
+	isOpen := rules.FullEvery == 0
 	switch {
 	case len(chain) >= longestChain, !isOpen && len(chain) >= rules.ChainLength():
 		return FullChain
-	case len(chain) < shortChain || st.Level < LevelDrift:
+	case len(chain) < shortChain:
 		return ""
 	case len(chain)*(len(chain[0].Disks)+1) >= chainFiles:
 		return FullChain

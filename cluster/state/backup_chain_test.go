@@ -22,7 +22,7 @@ type backedUpGuest struct {
 }
 
 func newBackedUpGuest(uuid string, rules spec.Backup) *backedUpGuest {
-	return &backedUpGuest{st: State{Level: LevelDrift}, address: "instance.a", uuid: uuid, rules: rules,
+	return &backedUpGuest{st: State{Level: levelDrift}, address: "instance.a", uuid: uuid, rules: rules,
 		now: time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC)}
 }
 
@@ -74,19 +74,19 @@ func TestChainEnd(t *testing.T) {
 		length        int
 		why           FullReason
 	}{
-		{"2% a day", spec.Backup{Interval: day}, LevelDrift, 0, chainDisk, 2 * percent, 31, FullAge},
-		{"1% a day", spec.Backup{Interval: day}, LevelDrift, 0, chainDisk, percent, 51, FullAge},
-		{"10% a day", spec.Backup{Interval: day}, LevelDrift, 0, chainDisk, 10 * percent, 11, FullChanged},
-		{"all of it", spec.Backup{Interval: day}, LevelDrift, 0, chainDisk, chainDisk, 7, FullChanged},
-		{"idle", spec.Backup{Interval: day}, LevelDrift, 0, chainDisk, 0, 92, FullAge},
-		{"blank", spec.Backup{Interval: day}, LevelDrift, 0, 300, 300, 92, FullAge},
-		{"hourly", spec.Backup{Interval: time.Hour}, LevelDrift, 0, chainDisk, 0, 750, FullChain},
-		{"full_every", spec.Backup{Interval: day, FullEvery: 100}, LevelDrift, 0, chainDisk, chainDisk, 100, FullChain},
-		{"an old record", spec.Backup{Interval: day}, LevelDrift - 1, 0, chainDisk, 0, 7, FullChain},
-		{"a tenant with room", spec.Backup{Interval: day}, LevelDrift, 7, chainDisk, 2 * percent, 31, FullAge},
-		{"a tenant's bytes", spec.Backup{Interval: day, FullEvery: 100}, LevelDrift, 99, chainDisk, chainDisk, 7, FullQuota},
-		{"a tenant's count", spec.Backup{Interval: day, FullEvery: 100}, LevelDrift, 2, chainDisk, 0, 14, FullQuota},
-		{"a tenant without room", spec.Backup{Interval: day, Keep: 50}, LevelDrift, 1, chainDisk, 0, 7, FullQuota},
+		{"2% a day", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, 2 * percent, 31, FullAge},
+		{"1% a day", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, percent, 51, FullAge},
+		{"10% a day", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, 10 * percent, 11, FullChanged},
+		{"all of it", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, chainDisk, 7, FullChanged},
+		{"idle", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, 0, 92, FullAge},
+		{"blank", spec.Backup{Interval: day}, levelDrift, 0, 300, 300, 92, FullAge},
+		{"hourly", spec.Backup{Interval: time.Hour}, levelDrift, 0, chainDisk, 0, 750, FullChain},
+		{"full_every", spec.Backup{Interval: day, FullEvery: 100}, levelDrift, 0, chainDisk, chainDisk, 100, FullChain},
+		{"an old record", spec.Backup{Interval: day}, levelDrift - 1, 0, chainDisk, 0, 7, FullChain},
+		{"a tenant with room", spec.Backup{Interval: day}, levelDrift, 7, chainDisk, 2 * percent, 31, FullAge},
+		{"a tenant's bytes", spec.Backup{Interval: day, FullEvery: 100}, levelDrift, 99, chainDisk, chainDisk, 7, FullQuota},
+		{"a tenant's count", spec.Backup{Interval: day, FullEvery: 100}, levelDrift, 2, chainDisk, 0, 14, FullQuota},
+		{"a tenant without room", spec.Backup{Interval: day, Keep: 50}, levelDrift, 1, chainDisk, 0, 7, FullQuota},
 	} {
 		g := newBackedUpGuest("u", c.rules)
 		g.st.Level = c.level
@@ -190,7 +190,7 @@ func TestChainsWithFlaws(t *testing.T) {
 
 func TestEndOfALongChainTakesNoQuota(t *testing.T) {
 	st, _ := dailyBackups("FiiiiiiiiiiiFi")
-	for level, want := range map[uint32]int64{LevelDrift - 1: 14, LevelDrift: 9} {
+	for level, want := range map[uint32]int64{levelDrift - 1: 14, levelDrift: 9} {
 		st.Level = level
 		if st.QuotaUsage(nil)[""][spec.QuotaSnapshots] != want {
 			t.Errorf("at level %d, a deleted guest's backups count as %v", level, st.QuotaUsage(nil))

@@ -10,11 +10,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// BackupOrigin is another fleet that has made a backup. It is empty if a scan below LevelIdentity didn't record which.
+// BackupOrigin is another fleet that has made a backup. It is empty if a scan below levelIdentity didn't record which.
 type BackupOrigin struct {
 	Fleet   string `json:"fleet,omitempty"`
 	Cluster string `json:"cluster,omitempty"`
-	Stack   string `json:"stack,omitempty"` // the tenant that had the guest there, if any; needs LevelDrift
+	Stack   string `json:"stack,omitempty"` // the tenant that had the guest there, if any
 }
 
 // String describes the fleet for people. That of a nil origin is the record's own.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// From LevelDrift on, operations commit as steps what they find out about files that the record has no entry for.
+// Operations commit as steps what they find out about files that the record has no entry for.
 const (
 	stepLockedPrefix = "locked "
 	// StepDamagedCopyPrefix, followed by an ID, says that a restore has found the copy in its job's store damaged.

@@ -57,7 +57,7 @@ func TestBackupIndexFollowsEveryEdit(t *testing.T) {
 
 // fleetWithBackups returns a record whose guests have two chains of 30 backups each.
 func fleetWithBackups(guests int) State {
-	st := State{Level: LevelDrift, Time: time.Unix(1<<30, 0)}
+	st := State{Level: levelDrift, Time: time.Unix(1<<30, 0)}
 	st.Backups = st.Backups.Edit(func(put func(string, *Backup), _ func(string)) {
 		for n := range guests {
 			in := &Instance{Address: spec.Address(fmt.Sprint("instance.g", n)), UUID: fmt.Sprint(n)}

@@ -273,7 +273,7 @@ func (d *Disk) mayHaveBeen(file string) bool {
 // withFirstPaths returns an operation's record of an adopted guest, with FirstPath set on disks whose path changed.
 func (t *transition) withFirstPaths(op *Operation, found *Instance) *Instance {
 	old, ok := t.Instances.Get(string(op.Instance))
-	if t.Level < LevelIdentity || !ok || found == nil || old.Found == nil || len(old.Disks) != len(found.Disks) {
+	if t.Level < levelIdentity || !ok || found == nil || old.Found == nil || len(old.Disks) != len(found.Disks) {
 		return found
 	}
 	next := *found

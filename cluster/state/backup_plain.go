@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// PieceDigestPrefix begins a checksum that a host can compute by itself, from the SHA-256 of each piece of a file. It
-// needs LevelRealSize.
+// PieceDigestPrefix begins a checksum that a host can compute by itself, from the SHA-256 of each piece of a file.
 const PieceDigestPrefix = "sha256-pieces:"
 
 // IsPlain reports whether the disk is stored as a qcow2 file that its host has written, and can open and check.

@@ -15,7 +15,7 @@ func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 	all, links := ownBackups(known), linksOf(known)
 	subject := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return !b.CompetesWith(made) })
 	good := slices.DeleteFunc(slices.Clone(subject), func(b *Backup) bool { return !links[b.ID].sound })
-	isCheap := func(b *Backup) bool { return !st.HasOpenChains(rules) || links[b.ID].depth <= shortChain }
+	isCheap := func(b *Backup) bool { return rules.FullEvery != 0 || links[b.ID].depth <= shortChain }
 	// A damaged backup displaces no good one. Nor does it go early: its store may only have been unmounted.
 	wanted := slices.Concat([]*Backup{made}, keptBy(rules, good, isCheap), keptBy(rules, subject, isCheap))
 	for _, b := range all {

@@ -65,10 +65,10 @@ func TestPastMonthKeepsAShortChain(t *testing.T) {
 		level           uint32
 		fullEvery, kept int
 	}{
-		{"the seventh of January", long + "Fi", LevelDrift, 0, 7 + 2},
-		{"February has no short one", long + strings.Repeat("i", 29) + "Fi", LevelDrift, 0, 59 + 2},
-		{"full_every", long + "Fi", LevelDrift, 31, 31 + 2},
-		{"an old record", long + "Fi", LevelDrift - 1, 0, 31 + 2},
+		{"the seventh of January", long + "Fi", levelDrift, 0, 7 + 2},
+		{"February has no short one", long + strings.Repeat("i", 29) + "Fi", levelDrift, 0, 59 + 2},
+		{"full_every", long + "Fi", levelDrift, 31, 31 + 2},
+		{"an old record", long + "Fi", levelDrift - 1, 0, 31 + 2},
 	} {
 		st, made := dailyBackups(c.kinds)
 		st.Level = c.level

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// FullReason says why a backup has all of a disk, and not only its changes. It needs LevelRealSize.
+// FullReason says why a backup has all of a disk, and not only its changes.
 type FullReason string
 
 // The reasons for a full copy.
@@ -29,7 +29,7 @@ const (
 	FullNoBitmap  FullReason = "no_bitmap"   // of a qcow2 file
 )
 
-// The reasons for which State.ChainEnd ends a chain from LevelDrift on.
+// The reasons for which State.ChainEnd ends a chain.
 const (
 	FullChanged FullReason = "changed"
 	FullAge     FullReason = "chain_age"
@@ -83,7 +83,7 @@ func (b *Backup) WhyFull() string {
 	return strings.Join(parts, "; ")
 }
 
-// dropReasons removes what a record below LevelRealSize can't keep of the reasons. A scan may find them in a manifest.
+// dropReasons removes what a record below levelRealSize can't keep of the reasons. A scan may find them in a manifest.
 func (b *Backup) dropReasons() {
 	b.MadeOn, b.Disks, b.Guest.PCI = "", slices.Clone(b.Disks), nil
 	for n := range b.Disks {

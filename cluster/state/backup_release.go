@@ -7,9 +7,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A backup needs its guest only while it reads the disks. From LevelDrift on, the record then takes the instance and
-// the volume out of the operation, so that no rule about a guest's operations applies to it any more. The operation
-// gets them back when it ends, for the history.
+// A backup needs its guest only while it reads the disks. The record then takes the instance and the volume out of the
+// operation, so that no rule about a guest's operations applies to it any more. The operation gets them back when it
+// ends, for the history.
 
 // StepReadPrefix, followed by the ID of the new backup, is committed once the disks are read. It releases the guest and
 // the host's turn. The operation keeps From only if that host has yet to write the backup into a pool.
@@ -116,7 +116,7 @@ func (t *transition) pinStoring(uuid string) {
 // noteBackupStep applies the steps StepReadPrefix and StepStored, and pins a new backup as pinStoring has asked.
 func (t *transition) noteBackupStep(c *Step) {
 	op, _ := t.Operations.Get(c.Operation)
-	if t.Level < LevelDrift || op.Kind != Elsewhere {
+	if t.Level < levelDrift || op.Kind != Elsewhere {
 		return
 	}
 	if op.IsStoring() && op.Backup.Released.Pinned {

@@ -52,7 +52,7 @@ func (s *DiskSnapshot) AsBackup() *Backup {
 // own, because their pools may differ. A revert knows them by their IDs; see Trash.Revertible.
 func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) {
 	parts := 0
-	if t.Level >= LevelIdentity {
+	if t.Level >= levelIdentity {
 		parts = len(old)
 	}
 	for i, d := range old {
@@ -64,7 +64,7 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 			ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
 			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, t.volumeRetention(d))),
 			Parts: parts, PoolLost: op.Recovery.Relocates(d),
-			Newer: t.Level >= LevelFailover && op.Kind == RestoreElsewhere,
+			Newer: t.Level >= levelFailover && op.Kind == RestoreElsewhere,
 		})
 	}
 }
@@ -72,7 +72,7 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 // leavesRevertibleDisks reports whether an operation gives a guest other disks than those on its dead host, in a way
 // that a revert can undo.
 func (t *transition) leavesRevertibleDisks(op *Operation) bool {
-	return op.Kind == RestoreElsewhere || op.Kind == RebuildElsewhere && t.Level >= LevelFailover
+	return op.Kind == RestoreElsewhere || op.Kind == RebuildElsewhere && t.Level >= levelFailover
 }
 
 // trashRestoredElsewhere moves to the trash the disks that an instance no longer uses after a restore or a rebuild on
@@ -100,7 +100,7 @@ func (t *transition) trashRestoredElsewhere(op *Operation, built *Instance) {
 }
 
 // AwaitsHost reports whether an entry outlasts its retention, because a revert can't fetch it from its fenced host.
-// Only entries of LevelIdentity do, and all that a Resolve has discarded unseen. A replica that was given up outlasts
+// Only entries of levelIdentity do, and all that a Resolve has discarded unseen. A replica that was given up outlasts
 // it while its guest's own disks may be lost.
 func (st State) AwaitsHost(trash *Trash) bool {
 	if trash.Purged == nil && st.mayBeOnlyCopy(trash) {
@@ -113,11 +113,11 @@ func (st State) AwaitsHost(trash *Trash) bool {
 	return st.isAway(trash.Host) && exists && in.UUID == trash.UUID
 }
 
-// isAway reports whether a host is fenced. From LevelDrift on it also is until it has returned to the fleet, and until
+// isAway reports whether a host is fenced. From levelDrift on it also is until it has returned to the fleet, and until
 // a takeover has read it, because an outdated record drops the proof of a fence.
 func (st State) isAway(host spec.Address) bool {
 	mode := st.HostMode(host)
-	if mode == "" || mode == spec.ModeFenced || st.Level < LevelDrift {
+	if mode == "" || mode == spec.ModeFenced || st.Level < levelDrift {
 		return mode == spec.ModeFenced
 	}
 	h, known := st.Hosts.Get(string(host))
@@ -147,13 +147,6 @@ func (t *transition) renewAwaitingTrash(before State) {
 		}
 		t.extendRetention(new(*trash), retention)
 	}
-}
-
-// restoresWithIdentity reports whether one of the operations is a restore or revert that needs LevelIdentity.
-func restoresWithIdentity(ops []Operation) bool {
-	return slices.ContainsFunc(ops, func(op Operation) bool {
-		return op.Kind == RestoreElsewhere || len(op.Swaps) > 0 || op.Backup != nil && op.Backup.Snapshot != nil
-	})
 }
 
 // recordRestore gives restored volumes their new files.

@@ -7,9 +7,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// From LevelDrift on, a Create or CreateVolume of the kind FromBackup brings a guest or volume of a lost fleet back
-// with its UUID. That fleet may still live, as in a drill. Both fleets then make backups under one UUID, and RestoredIn
-// tells whose they are.
+// A Create or CreateVolume of the kind FromBackup brings a guest or volume of a lost fleet back with its UUID. That
+// fleet may still live, as in a drill. Both fleets then make backups under one UUID, and RestoredIn tells whose they
+// are.
 
 // Revives reports whether the operation creates an instance or a volume with the identity and the data of a backup.
 func (o *Operation) Revives() bool {
@@ -48,7 +48,7 @@ func (b *Backup) hasOriginalOf(v *Volume) bool {
 
 // checkRevival refuses to bring a UUID back that the record has already, so that no guest exists twice.
 func (t *transition) checkRevival(op *Operation, uuid string) *Refusal {
-	if refused := t.requireLevel(LevelDrift); refused != nil {
+	if refused := t.requireLevel(levelDrift); refused != nil {
 		return refused
 	}
 	b := t.SourceOf(op.Backup)
@@ -71,7 +71,7 @@ func (t *transition) checkRevival(op *Operation, uuid string) *Refusal {
 
 // noteAwaited keeps State.Awaited up to date with approved operations.
 func (t *transition) noteAwaited(ops []Operation) {
-	if t.Level < LevelFailover {
+	if t.Level < levelFailover {
 		return
 	}
 	for i := range ops {

@@ -8,7 +8,7 @@ import (
 func TestFailedScanStaysWhileAGuestIsAwaited(t *testing.T) {
 	for _, awaits := range []bool{true, false} {
 		m := newReplicaMachine(t)
-		m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelFailover}})
+		m.must(Command{RaiseLevel: &RaiseLevel{Level: levelFailover}})
 		scan := Operation{Action: TendBackups, Kind: ScanBackups, Backup: &BackupJob{Subject: web0}}
 		if awaits {
 			scan.Backup.Awaited = append(scan.Backup.Awaited, web1)

@@ -17,7 +17,6 @@ func machineWithBackups(t *testing.T, instances int) (*machine, *spec.Spec) {
 		s.Instances[i].Backup = &spec.Backup{Interval: 24 * time.Hour, Keep: 2}
 	}
 	m := machineWithSpec(t, s)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	for i := range s.Instances {
 		id := fmt.Sprint("make", i)
 		m.take(nil, createOp(id, s.Instances[i].Address, h0))
@@ -121,7 +120,7 @@ func TestBackupsRotate(t *testing.T) {
 func TestRotationKeepsTheSourceOfAVolume(t *testing.T) {
 	m, s := machineWithBackups(t, 1)
 	m.runDailyBackup("a", web0)
-	m.st.Level, s.Instances[0].Backup.Keep = LevelTeams, 1
+	m.st.Level, s.Instances[0].Backup.Keep = levelTeams, 1
 	s.Volumes = []spec.Volume{{Address: "volume.copy", Name: "copy", Size: 1, Snapshot: "snapshot.a"}}
 	m.take(s)
 	m.runDailyBackup("b", web0)

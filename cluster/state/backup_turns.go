@@ -32,7 +32,7 @@ func (o *Operation) isUrgent() bool {
 // urgent work, and one that a tenant has asked for to migrations. One that another operation waits for never does.
 func (st State) GivesWay(backup, work *Operation) bool {
 	switch {
-	case st.Level < LevelDrift, !backup.ReadsForBackup(), backup.Instance != work.Instance, !work.isUrgent(),
+	case st.Level < levelDrift, !backup.ReadsForBackup(), backup.Instance != work.Instance, !work.isUrgent(),
 		st.hasDependents(backup.ID):
 		return false
 	}
@@ -41,7 +41,7 @@ func (st State) GivesWay(backup, work *Operation) bool {
 
 // makeWay cancels the earlier backups that give way to newly approved operations.
 func (t *transition) makeWay(approved []Operation) {
-	if t.Level < LevelDrift || t.index.open == len(approved) {
+	if t.Level < levelDrift || t.index.open == len(approved) {
 		return
 	}
 	var backups []*Operation

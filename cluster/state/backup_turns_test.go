@@ -25,10 +25,10 @@ func TestWhichBackupsGiveWay(t *testing.T) {
 	} {
 		backup := &Operation{Kind: Elsewhere, Instance: c.guest, Phase: Running, Backup: &BackupJob{Asked: c.asked}}
 		c.work.Instance = c.guest
-		if got := (State{Level: LevelDrift}).GivesWay(backup, &c.work); got != c.want {
+		if got := (State{Level: levelDrift}).GivesWay(backup, &c.work); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
-		if (State{Level: LevelRealSize}).GivesWay(backup, &c.work) {
+		if (State{Level: levelRealSize}).GivesWay(backup, &c.work) {
 			t.Errorf("%s: also below its level", name)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // VolumeImage is what a volume keeps of the image that its content came from, like Cinder's volume_image_metadata. It
-// is immutable, so later edits of the image don't reach it. It needs LevelTeams.
+// is immutable, so later edits of the image don't reach it.
 type VolumeImage struct {
 	Address    spec.Address      `json:"address,omitempty"` // at that time
 	Name       string            `json:"name,omitempty"`

@@ -36,7 +36,7 @@ func (st State) WithDependents(ids []string) []string {
 // cancelOpen withdraws pending operations and marks those that have begun, for whichever leader has them. All
 // dependents get the user's reason too, so that no controller retries them. Repeating the command changes nothing.
 func (t *transition) cancelOpen(c *Cancel) *Refusal {
-	if refused := t.requireLevel(LevelRealSize); refused != nil {
+	if refused := t.requireLevel(levelRealSize); refused != nil {
 		return refused
 	}
 	if c.Reason == "" {

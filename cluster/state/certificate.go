@@ -53,9 +53,6 @@ func (st State) CertificateRevoked(serial string) bool {
 }
 
 func (t *transition) revokeCertificate(c *RevokeCertificate) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	if c.Serial == "" || c.Serial != SerialForm(c.Serial) || len(c.Name) > maxCertificateText ||
 		len(c.Role) > maxCertificateText {
 		return refuse(Invalid, "a certificate's serial number %.40q, name %.40q", c.Serial, c.Name)

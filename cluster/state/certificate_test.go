@@ -8,7 +8,7 @@ import (
 )
 
 func TestCertificatesAreRevokedForGood(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 1)
+	m := machineWithSpec(t, fleet(1, 1))
 	revoke := func(serial string, expires time.Time) Command {
 		return Command{
 			RevokeCertificate: &RevokeCertificate{
@@ -48,7 +48,7 @@ func TestCertificatesAreRevokedForGood(t *testing.T) {
 }
 
 func TestRevokedCertificatesAreBounded(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 1)
+	m := machineWithSpec(t, fleet(1, 1))
 	for i := range maxRevokedCertificates {
 		m.st.RevokedCertificates = m.st.RevokedCertificates.With(fmt.Sprintf("%x", i+16), &RevokedCertificate{})
 	}

@@ -49,7 +49,7 @@ func (st *State) advance(e Entry) {
 
 // IsAheadOf reports whether an entry of that time would turn the replicated clock back.
 func (st State) IsAheadOf(at time.Time) bool {
-	return st.Level >= LevelLifecycle && at.Before(st.Time.Add(-MaxClockJump))
+	return at.Before(st.Time.Add(-MaxClockJump))
 }
 
 // PurgesResume returns when expired disks are deleted again after the last jump of a clock. It is zero if none jumped.
@@ -93,7 +93,7 @@ func (t *transition) clampFutureTimes() {
 	t.restartRetention(func(at *time.Time) bool { return at.After(t.Time) })
 	past := t.clampToNow
 	t.Operations = editAll(t.Operations, func(op *Operation) { past(&op.Approved, &op.Started, &op.Ended) })
-	if t.Level >= LevelTeams { // Request.Caused compares these times with those of the operations.
+	if t.Level >= levelTeams { // Request.Caused compares these times with those of the operations.
 		t.Requests = editAll(t.Requests, func(r *Request) { past(&r.At) })
 	}
 	t.Revisions = editAll(t.Revisions, func(r *Revision) { past(&r.At) })
@@ -103,7 +103,7 @@ func (t *transition) clampFutureTimes() {
 		past(&r.Since)
 		editCopy(&r.Copy, func(c *ReplicaCopy) { past(&c.At) })
 	})
-	if t.Level >= LevelFailover {
+	if t.Level >= levelFailover {
 		t.clampDueDates()
 	}
 }
@@ -116,7 +116,7 @@ func (t *transition) clampToNow(times ...*time.Time) {
 	}
 }
 
-// clampDueDates is the part of clampFutureTimes that needs LevelFailover. A term that began in the future keeps its
+// clampDueDates is the part of clampFutureTimes that needs levelFailover. A term that began in the future keeps its
 // length.
 func (t *transition) clampDueDates() {
 	past := t.clampToNow
@@ -156,9 +156,9 @@ func (t *transition) clampDueDates() {
 	editCopy(&t.Roll, func(r *Roll) { past(&r.Began) })
 }
 
-// clampEarlierJumps mends what a jump has left in the future before the record rises to LevelFailover.
+// clampEarlierJumps mends what a jump has left in the future before the record rises to levelFailover.
 func (t *transition) clampEarlierJumps(level uint32) {
-	if t.Level < LevelFailover && level >= LevelFailover && len(t.TurnedFrom) > 0 {
+	if t.Level < levelFailover && level >= levelFailover && len(t.TurnedFrom) > 0 {
 		t.clampDueDates()
 		t.State = t.Reindex()
 	}

@@ -87,14 +87,14 @@ func TestNoDueDateStaysInTheFuture(t *testing.T) {
 
 func TestRisingLevelMendsAnEarlierJump(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 2))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDrift}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDrift}})
 	right := m.now
 	m.now = right.AddDate(1, 0, 0)
 	m.take(nil, createOp("1", web0, h0))
 	m.run("1")
 	m.now = right
 	m.must(Command{Cancel: &Cancel{}})
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelFailover}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelFailover}})
 	if in, _ := m.st.Instances.Get(string(web0)); in.CreatedAt.After(m.now) {
 		t.Errorf("it is %s, and the guest was created on %s", m.now, in.CreatedAt)
 	}

@@ -39,67 +39,56 @@ type Command struct {
 	Survey       *Survey       `json:"survey,omitempty"`
 	NoteImages   *NoteImages   `json:"note_images,omitempty"`
 	RaiseLevel   *RaiseLevel   `json:"raise_level,omitempty"`
-	// Since LevelServed:
-	CreateToken *CreateToken `json:"create_token,omitempty"`
-	RevokeToken *RevokeToken `json:"revoke_token,omitempty"`
-	SubmitPlan  *SubmitPlan  `json:"submit_plan,omitempty"`
-	DropPlan    *DropPlan    `json:"drop_plan,omitempty"`
-	SetSettings *SetSettings `json:"set_settings,omitempty"`
-	Note        *Note        `json:"note,omitempty"`
+	CreateToken  *CreateToken  `json:"create_token,omitempty"`
+	RevokeToken  *RevokeToken  `json:"revoke_token,omitempty"`
+	SubmitPlan   *SubmitPlan   `json:"submit_plan,omitempty"`
+	DropPlan     *DropPlan     `json:"drop_plan,omitempty"`
+	SetSettings  *SetSettings  `json:"set_settings,omitempty"`
+	Note         *Note         `json:"note,omitempty"`
 
 	RevokeCertificate *RevokeCertificate `json:"revoke_certificate,omitempty"`
 	Outdate           *Outdate           `json:"outdate,omitempty"`
-	// Since LevelEpochs:
-	TakeUp *BeginEpoch `json:"take_up,omitempty"`
-	// Since LevelContent:
-	EmptyTrash *EmptyTrash `json:"empty_trash,omitempty"`
-	UseTokens  *UseTokens  `json:"use_tokens,omitempty"`
+	TakeUp            *BeginEpoch        `json:"take_up,omitempty"`
+	EmptyTrash        *EmptyTrash        `json:"empty_trash,omitempty"`
+	UseTokens         *UseTokens         `json:"use_tokens,omitempty"`
 
 	CreateSession *CreateSession `json:"create_session,omitempty"`
 	EndSession    *EndSession    `json:"end_session,omitempty"`
-	// Since LevelClients:
-	Want   *PutObjects `json:"want,omitempty"`
-	Settle *Settle     `json:"settle,omitempty"`
+	Want          *PutObjects    `json:"want,omitempty"`
+	Settle        *Settle        `json:"settle,omitempty"`
 
 	PutAccessKey    *PutAccessKey    `json:"put_access_key,omitempty"`
 	RevokeAccessKey *RevokeAccessKey `json:"revoke_access_key,omitempty"`
 
-	HandOver *HandOver `json:"hand_over,omitempty"`
-	Reseal   *Reseal   `json:"reseal,omitempty"`
-	// Since LevelAdoption:
-	Refresh *Refresh `json:"refresh,omitempty"`
-	// Since LevelIdentity:
-	TrashFile     *TrashFile     `json:"trash_file,omitempty"`
-	IdentifyTrash *IdentifyTrash `json:"identify_trash,omitempty"`
-	Deletion      *Deletion      `json:"deletion,omitempty"`
-	// Since LevelMaintenance:
-	SetRoll *SetRoll `json:"set_roll,omitempty"`
-	// Since LevelTeams:
+	HandOver        *HandOver        `json:"hand_over,omitempty"`
+	Reseal          *Reseal          `json:"reseal,omitempty"`
+	Refresh         *Refresh         `json:"refresh,omitempty"`
+	TrashFile       *TrashFile       `json:"trash_file,omitempty"`
+	IdentifyTrash   *IdentifyTrash   `json:"identify_trash,omitempty"`
+	Deletion        *Deletion        `json:"deletion,omitempty"`
+	SetRoll         *SetRoll         `json:"set_roll,omitempty"`
 	SetFencing      *SetFencing      `json:"set_fencing,omitempty"`
 	NoteFenceChecks *NoteFenceChecks `json:"note_fence_checks,omitempty"`
 	NoteCephClient  *NoteCephClient  `json:"note_ceph_client,omitempty"`
 	ChangePool      *ChangePool      `json:"change_pool,omitempty"`
 	NoteDelivery    *NoteDelivery    `json:"note_delivery,omitempty"`
-	// Since LevelRealSize:
-	SetSite      *SetSite      `json:"set_site,omitempty"`
-	NoteFirmware *NoteFirmware `json:"note_firmware,omitempty"`
-	NoteCommit   *NoteCommit   `json:"note_commit,omitempty"`
-	NotePCI      *NotePCI      `json:"note_pci,omitempty"`
-	Enroll       *Enroll       `json:"enroll,omitempty"`
+	SetSite         *SetSite         `json:"set_site,omitempty"`
+	NoteFirmware    *NoteFirmware    `json:"note_firmware,omitempty"`
+	NoteCommit      *NoteCommit      `json:"note_commit,omitempty"`
+	NotePCI         *NotePCI         `json:"note_pci,omitempty"`
+	Enroll          *Enroll          `json:"enroll,omitempty"`
 
-	Resolve *Resolve `json:"resolve,omitempty"` // since LevelRealSize
+	Resolve *Resolve `json:"resolve,omitempty"`
 
-	// Since LevelDrift:
 	SetConfigBlock *SetConfigBlock `json:"set_config_block,omitempty"`
 	ResumeStacks   *ResumeStacks   `json:"resume_stacks,omitempty"`
 	NoteReplicas   *NoteReplicas   `json:"note_replicas,omitempty"`
 	NoteLayer      *NoteLayer      `json:"note_layer,omitempty"`
 
-	// Since LevelFailover:
 	NotePoolIdentity *NotePoolIdentity `json:"note_pool_identity,omitempty"`
 	RuleOutAutostart *RuleOutAutostart `json:"rule_out_autostart,omitempty"`
 
-	// Since LevelDefaults:
+	// Since levelDefaults:
 	NoteCheckedBoot *NoteCheckedBoot `json:"note_checked_boot,omitempty"`
 }
 
@@ -115,7 +104,7 @@ type Bootstrap struct {
 type PutChunk struct {
 	Digest string `json:"digest"`
 	Data   []byte `json:"data"`
-	// Sweep drops the chunks that nothing refers to, instead of storing one. It needs LevelTeams.
+	// Sweep drops the chunks that nothing refers to, instead of storing one.
 	Sweep bool `json:"sweep,omitempty"`
 }
 
@@ -134,25 +123,24 @@ type Approve struct {
 	Cancel  []string `json:"cancel,omitempty"`
 	By      string   `json:"by,omitempty"`
 	Request string   `json:"request"`
-	// From is the origin of the request, and Plan the id of the pending plan being approved. Both need LevelServed.
+	// From is the origin of the request, and Plan the id of the pending plan being approved.
 	From string `json:"from,omitempty"`
 	Plan string `json:"plan,omitempty"`
-	// Discard lists snapshots and shelved instances to move to the trash. It needs LevelLifecycle.
+	// Discard lists snapshots and shelved instances to move to the trash.
 	Discard []spec.Address `json:"discard,omitempty"`
-	// Destroy is set if a destroy asks for the discards. It needs LevelRealSize.
+	// Destroy is set if a destroy asks for the discards.
 	Destroy bool `json:"destroy,omitempty"`
-	// Tenant is set if Stack is a tenant. It needs LevelStacks.
+	// Tenant is set if Stack is a tenant.
 	Tenant bool `json:"tenant,omitempty"`
-	// Planned is the log index of the record from which the plan was computed. It needs LevelClients.
+	// Planned is the log index of the record from which the plan was computed.
 	Planned uint64 `json:"planned,omitempty"`
-	// Rehashed has the old and new fingerprints of user data whose HMAC changes though its text does not. It needs
-	// LevelRealSize.
+	// Rehashed has the old and new fingerprints of user data whose HMAC changes though its text does not.
 	Rehashed [][2]Fingerprint `json:"rehashed,omitempty"`
-	// SameSpec describes the files of an approval that has no Manifest. It needs LevelRealSize.
+	// SameSpec describes the files of an approval that has no Manifest.
 	SameSpec *NoteCommit `json:"same_spec,omitempty"`
-	// Stops are recorded or lifted together with the operations that stop or start their guests. They need LevelDrift.
+	// Stops are recorded or lifted together with the operations that stop or start their guests.
 	Stops []SetStop `json:"stops,omitempty"`
-	// EndsHold is set if the whole spec of a held stack is approved; see Restoration. It needs LevelDrift.
+	// EndsHold is set if the whole spec of a held stack is approved; see Restoration.
 	EndsHold bool `json:"ends_hold,omitempty"`
 }
 
@@ -175,12 +163,11 @@ type Start struct {
 
 // Step records that a step of a running operation is done, with its results.
 type Step struct {
-	Operation string    `json:"operation"`
-	Epoch     uint64    `json:"epoch"`
-	Step      string    `json:"step"`
-	Build     *Instance `json:"build,omitempty"` // the instance as far as it is known now
-	// Backups needs LevelAdoption.
-	Backups *BackupNews `json:"backups,omitempty"`
+	Operation string      `json:"operation"`
+	Epoch     uint64      `json:"epoch"`
+	Step      string      `json:"step"`
+	Build     *Instance   `json:"build,omitempty"` // the instance as far as it is known now
+	Backups   *BackupNews `json:"backups,omitempty"`
 }
 
 // Finish ends a running operation.
@@ -189,7 +176,7 @@ type Finish struct {
 	Epoch     uint64    `json:"epoch"`
 	Error     string    `json:"error,omitempty"` // "" is success; see StepMoved for a migration that failed
 	Build     *Instance `json:"build,omitempty"` // the instance after the operation
-	// Snapshot is the snapshot that was taken. This field and the following ones need LevelLifecycle.
+	// Snapshot is the snapshot that was taken.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
 	// Left lists the disks that a failed operation may have left on a dead host, or the copies that a
 	// complete MoveDisks gave up.
@@ -198,7 +185,7 @@ type Finish struct {
 	Images []DiskImage `json:"images,omitempty"`
 	// Cached is the image that a CacheImage copied into a pool.
 	Cached *CachedImage `json:"cached,omitempty"`
-	// Replica is the disks that a migration onto a replica has left, if they are the new replica. It needs LevelDrift.
+	// Replica is the disks that a migration onto a replica has left, if they are the new replica.
 	Replica *ReplicaCopy `json:"replica,omitempty"`
 }
 
@@ -209,7 +196,7 @@ type Retarget struct {
 	Epoch     uint64       `json:"epoch"`
 	To        spec.Address `json:"to"`
 	Error     string       `json:"error"`              // why the last host failed
-	Decision  *Decision    `json:"decision,omitempty"` // how To was chosen; needs LevelMaintenance
+	Decision  *Decision    `json:"decision,omitempty"` // how To was chosen
 	// Assignment and KeptAssignment replace those of the operation.
 	Assignment     *hardware.Assignment `json:"assignment,omitempty"`
 	KeptAssignment *hardware.Assignment `json:"kept_assignment,omitempty"`
@@ -220,10 +207,9 @@ type Cancel struct {
 	Operations []string `json:"operations,omitempty"`
 	Reason     string   `json:"reason"`
 	By         string   `json:"by,omitempty"`
-	// Since LevelServed:
-	Request string `json:"request,omitempty"`
-	From    string `json:"from,omitempty"`
-	// Running also accepts operations that have begun, and sets their CancelReason. It needs LevelRealSize.
+	Request    string   `json:"request,omitempty"`
+	From       string   `json:"from,omitempty"`
+	// Running also accepts operations that have begun, and sets their CancelReason.
 	Running bool `json:"running,omitempty"`
 }
 
@@ -234,13 +220,13 @@ type Revoke struct {
 	Epoch     uint64 `json:"epoch"`
 	Done      bool   `json:"done,omitempty"`
 	Reason    string `json:"reason,omitempty"`
-	// Left lists the disks that the operation may have left on a dead host. It needs LevelLifecycle, as does Moved.
+	// Left lists the disks that the operation may have left on a dead host.
 	Left []Disk `json:"left,omitempty"`
 	// Moved is set if a migration reached its target nevertheless. The source files that it was to keep go to the
 	// trash.
 	Moved bool `json:"moved,omitempty"`
 	// Resume moves a revoking operation back to running, because its guest runs on the new disks and it is finished
-	// instead. It needs LevelIdentity.
+	// instead.
 	Resume bool `json:"resume,omitempty"`
 }
 
@@ -255,10 +241,9 @@ type Freeze struct {
 // Purge removes trash entries whose files were deleted. Each must have expired or been named by an EmptyTrash.
 type Purge struct {
 	Trash []string `json:"trash"`
-	// Spared are the paths of files that stay, because they aren't the files that were given up. It needs
-	// LevelIdentity.
+	// Spared are the paths of files that stay, because they aren't the files that were given up.
 	Spared []string `json:"spared,omitempty"`
-	// Abandoned is set if the files stay on a host that has left the fleet for good. It needs LevelRealSize.
+	// Abandoned is set if the files stay on a host that has left the fleet for good.
 	Abandoned bool `json:"abandoned,omitempty"`
 }
 
@@ -267,21 +252,20 @@ type Purge struct {
 type RecordFound struct {
 	Instances []Instance `json:"instances"`
 	By        string     `json:"by,omitempty"`
-	// Since LevelServed:
-	Request string `json:"request,omitempty"`
-	From    string `json:"from,omitempty"`
+	Request   string     `json:"request,omitempty"`
+	From      string     `json:"from,omitempty"`
 	// Known restricts the command to instances that the record has under the same address and UUID, since a revision
-	// may have renamed them meanwhile. It needs LevelLifecycle.
+	// may have renamed them meanwhile.
 	Known bool `json:"known,omitempty"`
-	// Snapshots, Shelved and Volumes were found in pools. They need LevelLifecycle.
+	// Snapshots, Shelved and Volumes were found in pools.
 	Snapshots []DiskSnapshot `json:"snapshots,omitempty"`
 	Shelved   []Shelved      `json:"shelved,omitempty"`
 	Volumes   []Volume       `json:"volumes,omitempty"`
-	// Stops lifts the recorded stops of guests that were found running. It needs LevelDrift.
+	// Stops lifts the recorded stops of guests that were found running.
 	Stops []SetStop `json:"stops,omitempty"`
-	// Leftovers go to the trash. They need LevelDrift.
+	// Leftovers go to the trash.
 	Leftovers []ReplicaLeftovers `json:"leftovers,omitempty"`
-	// Spared leave the trash, because they may have a volume's last writes. They need LevelFailover.
+	// Spared leave the trash, because they may have a volume's last writes.
 	Spared []HostedDisk `json:"spared,omitempty"`
 }
 

@@ -11,9 +11,9 @@ func (in *Instance) Hostname() string { return cmp.Or(in.ComputerName, spec.Vali
 
 // NewComputerName returns the Instance.ComputerName of a Windows guest that gets its name now. Only a name that comes
 // from its address is replaced, and only if Windows would cut it.
-func (st State) NewComputerName(in *Instance) string {
+func (in *Instance) NewComputerName() string {
 	short := spec.ComputerName(in.Name)
-	if st.Level > 0 && st.Level < LevelDrift || short == in.Name || in.Name != spec.GuestName(in.Address.DefaultName()) {
+	if short == in.Name || in.Name != spec.GuestName(in.Address.DefaultName()) {
 		return ""
 	}
 	return short

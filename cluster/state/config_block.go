@@ -8,7 +8,7 @@ import (
 )
 
 // ConfigBlock is a block of server.hcl that holds for all members, such as the repository or a receiver of
-// notifications. It needs LevelDrift.
+// notifications.
 type ConfigBlock struct {
 	Text    spec.Secret `json:"text"`    // the block with the content of its files, sealed as a whole
 	Summary string      `json:"summary"` // for people; it has no secret
@@ -38,7 +38,7 @@ type SetConfigBlock struct {
 }
 
 func (t *transition) setConfigBlock(c *SetConfigBlock) *Refusal {
-	if refused := t.requireLevel(LevelDrift); refused != nil {
+	if refused := t.requireLevel(levelDrift); refused != nil {
 		return refused
 	}
 	was, known := t.ConfigBlocks.Get(c.Name)
@@ -91,7 +91,7 @@ func (t *transition) resealConfigBlocks(byHMAC map[string]spec.Secret) {
 // ConfigBlocksOver returns the blocks that hold once an archive has replaced the record of running servers. Theirs
 // stay, since their files have not gone back in time. An archive of another cluster adds those that they lack.
 func (st State) ConfigBlocksOver(archived State) Map[*ConfigBlock] {
-	if st.ClusterID == archived.ClusterID && st.Level >= LevelDrift {
+	if st.ClusterID == archived.ClusterID {
 		return st.ConfigBlocks
 	}
 	blocks := archived.ConfigBlocks

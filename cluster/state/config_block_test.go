@@ -19,9 +19,9 @@ func blockCommand(name string, was uint64, sealed string) Command {
 
 func machineWithBlock(t *testing.T) (*machine, uint64) {
 	m := newMachine(t)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelRealSize}})
 	m.mustRefuse(NotReady, blockCommand("oidc", 0, "one"))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDrift}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDrift}})
 	m.must(blockCommand("oidc", 0, "one"))
 	return m, m.st.Index
 }

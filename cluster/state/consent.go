@@ -11,7 +11,7 @@ import (
 // CheckConsent compares a folder's spec with its quota and the applied spec; see stack.CheckConsent.
 func (st State) CheckConsent(part *spec.Spec) (refused, kept []stack.Conflict) {
 	q := st.QuotaOf(part.TenantName())
-	if q == nil || st.Level < LevelTeams {
+	if q == nil || st.Level < levelTeams {
 		return nil, nil
 	}
 	return stack.CheckConsent(q, st.Whole().DefaultPool(), st.Part(part.Stack), part)
@@ -21,7 +21,7 @@ func (st State) CheckConsent(part *spec.Spec) (refused, kept []stack.Conflict) {
 // full. It leaves sharing alone, which clients can ask for only with a credential of the fleet.
 func (st State) checkWantedDisks(c *PutObjects) *Refusal {
 	q := st.QuotaOf(c.Stack)
-	if q == nil || st.Level < LevelTeams {
+	if q == nil || st.Level < levelTeams {
 		return nil
 	}
 	var before, after spec.Spec
@@ -41,19 +41,6 @@ func (st State) checkWantedDisks(c *PutObjects) *Refusal {
 		return st.CheckTrash(c.Stack)
 	}
 	return nil
-}
-
-// hasTerms reports whether a quota has anything that needs LevelTeams.
-func hasTerms(q spec.Quota) bool {
-	older := []spec.Resource{
-		spec.QuotaInstances, spec.QuotaVCPUs, spec.QuotaRAM, spec.QuotaDisk, spec.QuotaVolumes, spec.QuotaSnapshots,
-	}
-	for r, n := range q.Limits {
-		if n == spec.Unlimited || !slices.Contains(older, r) {
-			return true
-		}
-	}
-	return q.Stack == spec.AllTenants || len(q.Pools)+len(q.PhysicalNetworks)+len(q.VLANRanges) > 0
 }
 
 // TimeToShutDown returns how long the guest may take to release a device, or to shut down before its power is cut; see

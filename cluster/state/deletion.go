@@ -7,8 +7,7 @@ import (
 )
 
 // Deletion records that a call is about to delete a file whose name another disk may get, as those of adopted guests
-// do. A call without an answer may take effect at any time, so no disk is given that name on that host again. The
-// command needs LevelIdentity.
+// do. A call without an answer may take effect at any time, so no disk is given that name on that host again.
 type Deletion struct {
 	Host spec.Address `json:"host"`
 	Path string       `json:"path"`
@@ -23,7 +22,7 @@ func (st State) MayBeDeleted(host spec.Address, file string) bool {
 }
 
 func (t *transition) noteDeletion(c *Deletion) *Refusal {
-	if refused := t.requireLevel(LevelIdentity); refused != nil {
+	if refused := t.requireLevel(levelIdentity); refused != nil {
 		return refused
 	}
 	address := t.currentAddress(c.Host)

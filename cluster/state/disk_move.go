@@ -86,7 +86,7 @@ func (in *Instance) MiBOutside(pool Pool) (mib int64) {
 
 // prepareDiskMove validates a MoveDisks.
 func (t *transition) prepareDiskMove(op *Operation) *Refusal {
-	if refused := t.requireLevel(LevelAdoption); refused != nil {
+	if refused := t.requireLevel(levelAdoption); refused != nil {
 		return refused
 	}
 	if op.Instance == "" && (op.Volume == nil || op.From == "" || op.To == "") {
@@ -102,7 +102,7 @@ func (t *transition) reservationsOf(op *Operation) (all []PoolReservation) {
 		return t.roomToPlace(op)
 	}
 	leavesVolumes := op.Kind.FromDead() && op.Kind != RestoreElsewhere || op.OntoReplica
-	if op.Action != MoveDisks && (op.Action != Migrate || leavesVolumes || t.Level < LevelAdoption) {
+	if op.Action != MoveDisks && (op.Action != Migrate || leavesVolumes || t.Level < levelAdoption) {
 		return nil
 	}
 	if op.Volume != nil {
@@ -199,7 +199,7 @@ func (t *transition) recordDiskMove(op *Operation, moved *Instance, left []Disk)
 // TrashesAtSource reports whether a migration moves the source's file of a disk to the trash instead of deleting it.
 // Only a config drive that travels keeps an undo's late deletion away from the destination's files.
 func (st State) TrashesAtSource(op *Operation, in *Instance, d Disk) bool {
-	if st.Level < LevelAdoption {
+	if st.Level < levelAdoption {
 		return op.Keep > 0 && !d.IsVolume()
 	}
 	if (op.KeepsSource || op.Reverts) && in.IsKeptByMigration(d) || op.Reverts && op.Kind == Evacuate && in.Travels(d) {
@@ -211,14 +211,14 @@ func (st State) TrashesAtSource(op *Operation, in *Instance, d Disk) bool {
 	if in.IsLooseDrive(d) && !op.Kind.LeavesDisks() {
 		return op.Kind == Evacuate || st.HostMode(op.From) == spec.ModeFenced
 	}
-	isStranded := st.Level >= LevelTeams && st.HostMode(op.From) == spec.ModeFenced // Nothing can be deleted there now.
+	isStranded := st.Level >= levelTeams && st.HostMode(op.From) == spec.ModeFenced // Nothing can be deleted there now.
 	return !op.Kind.FromDead() && in.Travels(d) && !d.Borrowed && (isStranded || op.Keep > 0 || d.Found || d.IsVolume() ||
 		!slices.ContainsFunc(in.Disks, func(c Disk) bool { return c.Role == "config" && in.Travels(c) }))
 }
 
 // trashMigrationSource moves the files that a migration has left at its source to the trash.
 func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
-	if t.Level < LevelAdoption {
+	if t.Level < levelAdoption {
 		if op.Keep > 0 {
 			kept := *in
 			kept.TrashRetention = op.Keep
@@ -253,7 +253,7 @@ func (t *transition) trashByPool(op *Operation, in *Instance, retention time.Dur
 			continue
 		}
 		pool := in.PoolOf(d)
-		if d.Volume == (Attached{}) && t.Level >= LevelTeams { // A volume's abandoned copy is attached to nothing.
+		if d.Volume == (Attached{}) && t.Level >= levelTeams { // A volume's abandoned copy is attached to nothing.
 			pool = in.PoolOf(Disk{Pool: d.Pool})
 		}
 		i := slices.IndexFunc(entries, func(e *Trash) bool { return e.Pool == pool })

@@ -22,7 +22,7 @@ func trashedFiles(st State) (files []string) {
 // exerciseDisks rewires a guest, moves its disk to another pool and host, and backs it up and restores it.
 func exerciseDisks(t *testing.T) *machine {
 	m := machineWithSpec(t, fleet(2, 1))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelAdoption}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelAdoption}})
 	begin := func(op Operation) {
 		c := m.approval(nil, op)
 		c.Approve.Request = op.ID
@@ -98,7 +98,7 @@ func TestDisksMoveAndAreRestored(t *testing.T) { exerciseDisks(t) }
 
 // An older member trashes the source's disks of a migration with Keep whatever their pool is by then: I4.
 func TestKeptSourceBelowLevelAdoption(t *testing.T) {
-	tr := transition{State: State{Level: LevelClients}}
+	tr := transition{State: State{Level: levelClients}}
 	tr.trashMigrationSource(&Operation{ID: "1", Action: Migrate, Kind: Cold, Keep: time.Hour}, &Instance{
 		UUID: "u", Pool: Pool{Path: "/p", Shared: true}, Disks: []Disk{
 			{Role: "root", Path: "/p/root"},
@@ -124,7 +124,7 @@ func TestRestoreAfterADataDiskWasRemoved(t *testing.T) {
 
 func TestNoGuestGetsTheFileThatAVolumeLeaves(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 2))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelIdentity}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelIdentity}})
 	approve := func(ops ...Operation) {
 		c := m.approval(nil, ops...)
 		c.Approve.Request = ops[0].ID

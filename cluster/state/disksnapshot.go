@@ -37,19 +37,18 @@ type DiskSnapshot struct {
 	// Checksum, if set, is that of the file, and Digest only names it in caches; see PieceDigestPrefix.
 	Checksum string `json:"checksum,omitempty"`
 
-	// The remaining fields need LevelTeams.
 	AllDisks bool           `json:"all_disks,omitempty"`
 	Volume   spec.Address   `json:"volume,omitempty"` // the volume that it was taken from, if Instance is empty
 	UUID     string         `json:"uuid,omitempty"`   // of that instance or volume
 	Parts    []SnapshotPart `json:"parts,omitempty"`
 	// Temporary is set if the snapshot only serves a clone or a download, and is discarded once that has ended.
 	Temporary bool `json:"temporary,omitempty"`
-	// Guest describes Instance at that time. It needs LevelRealSize.
+	// Guest describes Instance at that time.
 	Guest *BackupGuest `json:"guest,omitempty"`
-	// Trash is set if the snapshot only describes disks in the trash, and is their Trash.Name. It needs LevelFailover.
+	// Trash is set if the snapshot only describes disks in the trash, and is their Trash.Name.
 	Trash string `json:"trash,omitempty"`
 	// Download names the only disk of a Temporary snapshot that a download reads. Such a snapshot goes straight to the
-	// trash, and has expired there, so that it can't outlast a reader that dies. It needs LevelFailover.
+	// trash, and has expired there, so that it can't outlast a reader that dies.
 	Download string `json:"download,omitempty"`
 }
 

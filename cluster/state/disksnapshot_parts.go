@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
 )
 
-// These kinds need LevelTeams.
 const (
 	// OfDisks is the Kind of a TakeSnapshot that takes Operation.Volume, or else all disks of its instance. The former
 	// gets its Instance when it starts: the one that has the volume then, if any.
@@ -137,12 +135,6 @@ func (st State) HeldSnapshots() map[string][]HeldSnapshot {
 		}
 	}
 	return held
-}
-
-// copiesVolumes reports whether a spec has a snapshot with parts, or a volume that is filled from a snapshot.
-func copiesVolumes(s *spec.Spec) bool {
-	return slices.ContainsFunc(s.Snapshots, func(b spec.Snapshot) bool { return !b.IsImage() }) ||
-		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return v.CopyOf() != "" })
 }
 
 // withCurrentSource returns a pending operation with the source that it would have if it started now.

@@ -8,7 +8,7 @@ import (
 )
 
 // EmptyTrash authorizes the deletion of trash entries before they expire. The user confirms it by typing a name that
-// covers all entries. The files are deleted afterwards, and Purge records that. The command needs LevelContent.
+// covers all entries. The files are deleted afterwards, and Purge records that.
 type EmptyTrash struct {
 	Trash []string `json:"trash"`
 	// Confirmed is the name that the user typed: that of the fleet or a host, or the entries' address.
@@ -33,7 +33,7 @@ func (trash *Trash) Over(now time.Time) bool {
 
 // emptyTrash records the confirmation. It refuses entries that an open operation is restoring.
 func (t *transition) emptyTrash(c *EmptyTrash) *Refusal {
-	if refused := t.requireLevel(LevelContent); refused != nil {
+	if refused := t.requireLevel(levelContent); refused != nil {
 		return refused
 	}
 	if len(c.Trash) == 0 {
@@ -80,7 +80,7 @@ func (t *transition) confirmationCovers(name string, trash *Trash) bool {
 		return false
 	}
 	if h, ok := t.Hosts.Get(string(trash.Host)); ok && h.Name == name ||
-		!ok && t.Level >= LevelRealSize && name == trash.Host.Short() {
+		!ok && t.Level >= levelRealSize && name == trash.Host.Short() {
 		return true
 	}
 	tenant := trash.Instance.Tenant()

@@ -9,7 +9,6 @@ import (
 // machineWithTrash is a machine with an instance whose disks are in the trash, kept for an hour.
 func machineWithTrash(t *testing.T) (*machine, string) {
 	m := machineWithSpec(t, fleet(2, 1))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	m.take(nil, createOp("1", web0, h0))
 	m.run("1")
 	in, _ := m.st.Instances.Get(string(web0))
@@ -26,7 +25,7 @@ func TestEmptyTrash(t *testing.T) {
 		return Command{EmptyTrash: &EmptyTrash{Trash: ids, Confirmed: name, By: "joe"}}
 	}
 	m.mustRefuse(NotReady, empty(m.st.Fleet, id))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelContent}})
 	m.mustRefuse(Stale, empty(m.st.Fleet, id, "nothing"))
 	m.mustRefuse(Invalid, empty(m.st.Fleet))
 	for _, wrong := range []string{"", "yes", string(h1), "instance.db"} {
@@ -52,7 +51,7 @@ func TestEmptyTrash(t *testing.T) {
 // TestWhatComesBackIsNotPurged: a trash entry can't be purged while an operation is to restore it.
 func TestWhatComesBackIsNotPurged(t *testing.T) {
 	m, id := machineWithTrash(t)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelContent}})
 	trash, _ := m.st.Trash.Get(id)
 	back := *trash.Was
 	back.TrashRetention = time.Hour

@@ -9,8 +9,6 @@ import (
 	"reflect"
 	"testing"
 	"time"
-
-	"github.com/novaplan/novaplan/spec"
 )
 
 var rewrite = flag.String("rewrite-golden", "",
@@ -119,7 +117,6 @@ func TestSnapshotsNoticeDamage(t *testing.T) {
 
 // golden maps each level's golden log to the scenario that produces it.
 var golden = map[string]func(*testing.T) *machine{
-	"level1.log": exerciseMain, "level2.log": exerciseServed, "level3.log": exerciseEpochs,
 	"level4.log": exerciseLifecycle, "level6.log": exerciseStacks, "level7.log": exerciseClients,
 	"level7-export.log": exerciseExport, "level8.log": exerciseAdoption, "level8-disks.log": exerciseDisks,
 	"level9.log": exerciseIdentity, "level10.log": exerciseMaintenance, "level11.log": exerciseTenantBounds,
@@ -178,101 +175,6 @@ func replayGolden(t *testing.T, path string) {
 type goldenEntry struct {
 	Term uint64 `json:"term"`
 	Data []byte `json:"data"`
-}
-
-// exerciseMain runs every command of LevelMain, including refused ones.
-func exerciseMain(t *testing.T) *machine {
-	s := specWithGroup(3, 3, spec.AntiAffinity)
-	s.Instances[0].UserData = spec.Secret{HMAC: []byte("mac"), Sealed: []byte("sealed")}
-	m := machineWithSpec(t, s)
-	for i, op := range []Operation{createOp("1-1", web0, h0), createOp("1-2", web1, h1), createOp("1-3", web2, h0)} {
-		m.approve(nil, withIP(op, []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}[i]))
-	}
-	m.run("1-1")
-	m.must(start("1-2"))
-	m.must(Command{Step: &Step{Operation: "1-2", Epoch: 1, Step: "disks", Build: &Instance{Machine: "pc-q35-7.2"}}})
-	m.must(Command{Retarget: &Retarget{Operation: "1-2", Epoch: 1, To: h2, Error: "no space"}})
-	m.must(finish("1-2", ""))
-	m.mustRefuse(GroupPolicy, start("1-3"))
-	m.must(Command{Cancel: &Cancel{Reason: "interrupted", By: "someone"}})
-	m.approve(nil, migrateOp("2-1", web0, h0, h1), actionOp("2-2", Terminate, web1),
-		Operation{ID: "2-3", Action: ClaimHost, To: h2})
-	m.must(start("2-1"))
-	if r := m.applyTerm(Command{Start: &Start{Operation: "2-1", Epoch: 2}}, 2); r != nil {
-		t.Fatal(r)
-	}
-	m.must(Command{Revoke: &Revoke{Operation: "2-1", Epoch: 2, Reason: "a new leader"}})
-	m.must(Command{Revoke: &Revoke{Operation: "2-1", Epoch: 2, Done: true}})
-	m.must(Command{Freeze: &Freeze{Instance: web0, Why: "h0 is gone"}})
-	m.must(Command{Freeze: &Freeze{Instance: web0, Thaw: true}})
-	m.run("2-2")
-	m.run("2-3")
-	gone, _ := m.st.Trash.Get(InstanceUUID(testCluster, web1, 1))
-	m.now = m.now.Add(-time.Hour)
-	m.mustRefuse(NotReady, Command{Purge: &Purge{Trash: []string{gone.ID}}})
-	m.now = m.now.Add(27 * time.Hour)
-	m.must(Command{Purge: &Purge{Trash: []string{gone.ID}}})
-	m.must(Command{
-		Restore: &RecordFound{
-			Instances: []Instance{
-				{Address: "instance.lost", UUID: InstanceUUID(testCluster, "instance.lost", 3), Incarnation: 3,
-					Generation: 7, Host: h1, Size: small},
-			},
-		},
-	})
-	moved := fleet(3, 1)
-	moved.Moved = []spec.Moved{{From: web0, To: "instance.db"}}
-	m.approve(moved)
-	return m
-}
-
-// exerciseServed starts at LevelMain, like an old record, and runs the commands that LevelServed adds.
-func exerciseServed(t *testing.T) *machine {
-	m := machineAtLevelServed(t, 2, 1)
-	first := createTokenCommand("aa", Admin)
-	first.Bootstrap, first.From = true, "/run/novaplan.sock"
-	m.must(Command{CreateToken: first})
-	m.mustRefuse(WrongPhase, Command{CreateToken: first})
-	short := createTokenCommand("bb", Viewer)
-	short.Expires = m.now.Add(time.Hour)
-	m.must(Command{CreateToken: short})
-	m.must(Command{RevokeToken: &RevokeToken{ID: "bb", By: "token aa", Request: "q0", From: "192.0.2.7"}})
-	m.must(Command{
-		SetSettings: &SetSettings{
-			Settings: Settings{AutoApply: ApplyNone, CapCount: 2, Drift: map[string]DriftPolicy{"power": DriftReport}},
-		},
-	})
-	m.submit("p1", 2)
-	rev := m.submit("p2", 1)
-	approve := Command{Approve: &Approve{
-		Stack: "default", Base: m.st.Revision, Manifest: rev, Plan: "p2", PlanDigest: "d", Request: "q1",
-		By: "token aa", From: "192.0.2.7",
-		Operations: []Operation{createOp("9-1", web0, h0)},
-	}}
-	m.must(approve)
-	m.must(approve)
-	m.run("9-1")
-	m.submit("p3", 2)
-	m.must(Command{DropPlan: &DropPlan{ID: "p3", Reason: "not now", By: "token aa"}})
-	m.submit("p4", 2)
-	m.approve(fleet(2, 3))
-	m.must(Command{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.9"}})
-	m.must(Command{Cancel: &Cancel{Reason: "stop", By: "token aa", Request: "q2", From: "192.0.2.7"}})
-	m.must(Command{
-		RevokeCertificate: &RevokeCertificate{
-			Serial: "3f9a", Name: "alice", Role: "admin", Expires: m.now.Add(time.Hour), By: "token aa", Request: "q3",
-		},
-	})
-	late := m.approval(fleet(2, 3), createOp("10-1", web1, h0))
-	late.Approve.Request, late.Approve.Operations[0].Build.Disks = "q4", nil
-	m.must(late)
-	m.must(start("10-1"))
-	m.must(Command{
-		Outdate: &Outdate{Why: "an archive", By: "restore", Unread: []spec.Address{"host.new"}, Incomplete: true},
-	})
-	m.must(Command{Survey: &Survey{Read: []spec.Address{h0, h1}, Gone: []spec.Address{"host.new"}, Whole: true}})
-	m.must(Command{Freeze: &Freeze{Instance: web1, Thaw: true}})
-	return m
 }
 
 func writeGolden(t *testing.T, path string, m *machine) {

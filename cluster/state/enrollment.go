@@ -103,7 +103,7 @@ func (st State) holderOf(serial string) *Enrolled {
 }
 
 func (t *transition) enroll(c *Enroll) *Refusal {
-	if refused := t.requireLevel(LevelRealSize); refused != nil {
+	if refused := t.requireLevel(levelRealSize); refused != nil {
 		return refused
 	}
 	switch {

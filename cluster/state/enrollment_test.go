@@ -15,7 +15,7 @@ func serverOf(name, digit string) *Enrolled {
 // foundedMachine returns a record with the server alpha, and the join tokens one, two and login.
 func foundedMachine(t *testing.T) *machine {
 	m := newMachine(t)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelRealSize}})
 	m.mustRefuse(WrongPhase, Command{Enroll: &Enroll{Remove: "alpha"}})
 	authority := Authority{Certificate: []byte("c"), Key: spec.Secret{HMAC: []byte("h"), Sealed: []byte("s")}}
 	m.must(Command{Enroll: &Enroll{Found: &Founding{Authority: authority, First: *serverOf("alpha", "a")}}})

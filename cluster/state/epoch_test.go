@@ -10,46 +10,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// machineAtLevelEpochs returns a machine at LevelEpochs, where the record tracks which epochs have acted on hosts.
-func machineAtLevelEpochs(t testing.TB, hosts, instances int) *machine {
-	m := machineAtLevelServed(t, hosts, instances)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
-	return m
-}
-
-// inTerm applies a command in a term, which must take effect.
-func (m *machine) inTerm(term uint64, c Command) {
-	m.t.Helper()
-	if r := m.applyTerm(c, term); r != nil {
-		m.t.Fatal(r)
-	}
-}
-
-// TestEpochsBeginWithTheLastTerm: any earlier term may have acted on hosts, and the command that raises the level may
-// come from an old copy of the record.
-func TestEpochsBeginWithTheLastTerm(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
-	m.inTerm(4, Command{Note: &Note{Kind: "login", Message: "refused"}})
-	if got := m.st.WorkedIn(); got != 4 {
-		t.Errorf("before anybody says who worked: epoch %d, want that of the last entry", got)
-	}
-	if r := m.applyTerm(Command{TakeUp: &BeginEpoch{Epoch: 4}}, 4); r == nil || r.Code != NotReady {
-		t.Errorf("members of before would not know it: %v", r)
-	}
-	m.inTerm(7, Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
-	if got := m.st.WorkedIn(); got != 4 {
-		t.Errorf("raised in term 7: epoch %d, want 4", got)
-	}
-}
-
 // TestEpochMovesOnlyWithWork: other commands, in any term, never advance the record's epoch. Omitting a value doesn't
 // reset it, and no epoch can act before it has begun.
 func TestEpochMovesOnlyWithWork(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	property.Check(t, func(r *rapid.T) {
-		m := machineAtLevelEpochs(t, 2, 1)
+		m := machineWithSpec(t, fleet(2, 1))
 		m.approve(nil, createOp("1-1", web0, h0))
-		term, want := uint64(1), m.st.WorkedIn()
+		term, want := uint64(1), m.st.Epoch
 		others := []Command{
 			{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.9"}},
 			{CreateToken: createTokenCommand("aa", Viewer)},
@@ -76,25 +44,9 @@ func TestEpochMovesOnlyWithWork(t *testing.T) {
 				// Some commands are refused, which doesn't advance the epoch either.
 				m.applyTerm(rapid.SampledFrom(others).Draw(r, "other"), term)
 			}
-			if got := m.st.WorkedIn(); got != want {
+			if got := m.st.Epoch; got != want {
 				r.Fatalf("in term %d the record knows of epoch %d, want %d", term, got, want)
 			}
 		}
 	})
-}
-
-// exerciseEpochs starts at LevelServed, like an old record, and runs the commands that LevelEpochs adds.
-func exerciseEpochs(t *testing.T) *machine {
-	m := machineAtLevelServed(t, 2, 1)
-	m.inTerm(2, m.approval(nil, createOp("1-1", web0, h0)))
-	m.inTerm(4, Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
-	m.inTerm(5, Command{Start: &Start{Operation: "1-1", Epoch: 5}})
-	m.inTerm(5, Command{TakeUp: &BeginEpoch{Epoch: 5}})
-	if r := m.applyTerm(Command{TakeUp: &BeginEpoch{Epoch: 6}}, 5); r == nil || r.Code != WrongEpoch {
-		t.Fatal(r)
-	}
-	m.inTerm(6, Command{Finish: &Finish{Operation: "1-1", Epoch: 5}})
-	m.inTerm(7, Command{TakeUp: &BeginEpoch{Epoch: 3}})
-	m.inTerm(8, Command{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.9"}})
-	return m
 }

@@ -4,7 +4,7 @@ package state
 // ones that its block no longer attaches. That host can't detach them.
 func (st State) LeftVolumes(in *Instance, kind Kind) (left []Disk) {
 	want := st.Desired.Index.Instances[in.Address]
-	if st.Level < LevelDefaults || kind != Evacuate && kind != RebuildElsewhere || want == nil || want.Ignores("attach") {
+	if st.Level < levelDefaults || kind != Evacuate && kind != RebuildElsewhere || want == nil || want.Ignores("attach") {
 		return nil
 	}
 	for _, d := range in.AttachedVolumes() {
@@ -31,7 +31,7 @@ func (op *Operation) sizeAfterMove(in *Instance) Size {
 // the higher generation has the guest redefined there.
 func (t *transition) beginEvacuation(op *Operation) {
 	old, ok := t.Instances.Get(string(op.Instance))
-	if !ok || !op.Kind.FromDead() || t.Level < LevelDefaults || op.Attempt > 0 {
+	if !ok || !op.Kind.FromDead() || t.Level < levelDefaults || op.Attempt > 0 {
 		return
 	}
 	if op.resizesEvacuee() {

@@ -99,7 +99,7 @@ func FenceObstacle(devices []FenceDevice) (why string) {
 	return cmp.Or(why, "it has no fence block, and the spec names no leases")
 }
 
-// NoteFenceChecks records the checks of some of a host's devices. It needs LevelTeams.
+// NoteFenceChecks records the checks of some of a host's devices.
 type NoteFenceChecks struct {
 	Host   spec.Address `json:"host"`
 	URI    string       `json:"uri"`
@@ -107,7 +107,7 @@ type NoteFenceChecks struct {
 }
 
 func (t *transition) noteFenceChecks(c *NoteFenceChecks) *Refusal {
-	if refused := cmp.Or(t.requireLevel(LevelTeams), t.checkMachine(c.Host, c.URI)); refused != nil {
+	if refused := cmp.Or(t.requireLevel(levelTeams), t.checkMachine(c.Host, c.URI)); refused != nil {
 		return refused
 	}
 	h := t.hostCopy(c.Host)

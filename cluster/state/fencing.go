@@ -31,7 +31,7 @@ var nextFenceStages = map[FenceStage][]FenceStage{
 	HostReturning: {HostReturning, HostSuspect, HostFencing, HostUp},
 }
 
-// Fencing is the progress of a host from its silence to its return. It needs LevelTeams.
+// Fencing is the progress of a host from its silence to its return.
 type Fencing struct {
 	Version uint64     `json:"version"` // the index of the entry that wrote it
 	Epoch   uint64     `json:"epoch"`   // of the leader that wrote it
@@ -120,7 +120,7 @@ func (t *transition) setFencing(c *SetFencing) *Refusal {
 }
 
 func (t *transition) checkFenceStep(c *SetFencing, was Fencing) *Refusal {
-	if refused := cmp.Or(t.requireLevel(LevelTeams), t.checkMachine(c.Host, c.URI)); refused != nil {
+	if refused := cmp.Or(t.requireLevel(levelTeams), t.checkMachine(c.Host, c.URI)); refused != nil {
 		return refused
 	}
 	isProof := c.Stage == HostFenced && was.Stage != HostFenced

@@ -17,7 +17,7 @@ func TestOnlyItsOwnLeaderCompletesAFencing(t *testing.T) {
 		}}
 	}
 	m.mustRefuse(NotReady, step(HostSuspect))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 	early := step(HostFencing)
 	m.must(step(HostSuspect))
 	m.mustRefuse(Stale, early)

@@ -27,7 +27,7 @@ func (t *transition) claimedOperation(id string, epoch uint64, phase Phase) (*Op
 func (t *transition) step(c *Step) *Refusal {
 	op, refused := t.claimedOperation(c.Operation, c.Epoch, Running)
 	found := t.withCurrentAddresses(c.Build)
-	if refused != nil && refused.Code == WrongPhase && t.Level >= LevelRealSize {
+	if refused != nil && refused.Code == WrongPhase && t.Level >= levelRealSize {
 		op, refused = t.claimedOperation(c.Operation, c.Epoch, Revoking)
 		found = nil // An undo commits facts, and builds nothing.
 	}
@@ -104,7 +104,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 		return refused
 	}
 	// A migration that fails after StepMoved leaves the instance at its target, shut off.
-	halfway := c.Error != "" && op.Action == Migrate && op.hasStep(StepMoved) && t.Level >= LevelLifecycle
+	halfway := c.Error != "" && op.Action == Migrate && op.hasStep(StepMoved)
 	if c.Error != "" && !halfway {
 		t.trashStrandedDisks(op, c.Left)
 		t.recordFailure(op, c.Error)
@@ -166,13 +166,10 @@ func (t *transition) finish(c *Finish) *Refusal {
 // describeSuccess returns the details for a successful operation's event: its duration, a forced power-off and its
 // reason.
 func (t *transition) describeSuccess(op *Operation) string {
-	if t.Level < LevelLifecycle {
-		return ""
-	}
 	text := " in " + t.Time.Sub(op.Started).Round(time.Second).String()
 	if op.hasStep(StepForced) {
 		text += ", with its power cut because it didn't shut down in time"
-		if t.Level >= LevelRealSize {
+		if t.Level >= levelRealSize {
 			text += " (see shutdown_timeout)"
 		}
 	}
@@ -339,11 +336,9 @@ func (t *transition) recordTermination(op *Operation) {
 		ID: in.UUID, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.Pool, Disks: disks,
 		Operation: op.ID, At: t.Time, Expires: t.Time.Add(in.TrashRetention), Destroyed: t.isDestroy(op),
 	}
-	if t.Level >= LevelLifecycle {
-		was := *in
-		was.Disks = nil
-		trash.Was = &was
-	}
+	was := *in
+	was.Disks = nil
+	trash.Was = &was
 	t.Trash = t.Trash.With(in.UUID, trash)
 	t.retireAbandonedMigrations(in)
 }
@@ -352,7 +347,7 @@ func (t *transition) recordTermination(op *Operation) {
 // deleted now. Disks that it was to undelete or unshelve stay where they were.
 func (t *transition) trashPartialCreate(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
-	if !ok || t.Level < LevelLifecycle || t.HostMode(op.To) != spec.ModeFenced {
+	if !ok || t.HostMode(op.To) != spec.ModeFenced {
 		return
 	}
 	made := *in
@@ -460,7 +455,7 @@ func (t *transition) describeOperation(op *Operation) string {
 		return fmt.Sprintf("%s on %s", op.Kind, op.To)
 	case op.Action == Migrate:
 		return fmt.Sprintf("%s-migrate %s -> %s", op.Kind, op.From, op.To)
-	case op.MakesBackup() && op.Kind != Elsewhere && t.Level >= LevelIdentity:
+	case op.MakesBackup() && op.Kind != Elsewhere && t.Level >= levelIdentity:
 		return "scheduled snapshot"
 	case op.MakesBackup(), op.Kind == Elsewhere:
 		return "backup"
@@ -470,7 +465,7 @@ func (t *transition) describeOperation(op *Operation) string {
 		return string(op.Kind) + " of backups"
 	case op.Action == CacheImage:
 		return "cache " + op.Image.Short()
-	case op.Kind == Rebuilt && len(op.Swaps) > 0 && t.Level >= LevelDrift: // It may undo a restore or a failover.
+	case op.Kind == Rebuilt && len(op.Swaps) > 0 && t.Level >= levelDrift: // It may undo a restore or a failover.
 		return "revert to earlier disks"
 	case op.Kind == Rebuilt:
 		return "revert of a rebuild"

@@ -12,7 +12,7 @@ import (
 )
 
 // Firmware is a sealed copy of a guest's firmware state: its UEFI variables and the state of its TPM. Both are files of
-// its host, also if its disks are shared. It needs LevelRealSize.
+// its host, also if its disks are shared.
 type Firmware struct {
 	UUID string      `json:"uuid"` // of the guest
 	Use  FirmwareUse `json:"use,omitempty"`
@@ -244,7 +244,7 @@ func (st State) HasUnsavedTPM(in *Instance) bool {
 func (st State) FirmwareBackup(in *Instance, newestFirst []*Backup) *Backup {
 	version := st.TPMVersion(in)
 	for _, b := range newestFirst {
-		if st.Level >= LevelRealSize && b.UUID == in.UUID && b.Instance.Tenant() == in.Address.Tenant() &&
+		if b.UUID == in.UUID && b.Instance.Tenant() == in.Address.Tenant() &&
 			b.Damage == "" && b.Guest.Properties[spec.PropertyTPMVersion] == version &&
 			(version != "" || asksForUEFI(b.Guest.Properties) || in.Arch == "aarch64") &&
 			(!b.Store.InPool() || b.Store.Pool.Shared ||

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// NoteFirmware changes the copies of guests' firmware state. It needs LevelRealSize.
+// NoteFirmware changes the copies of guests' firmware state.
 type NoteFirmware struct {
 	// Operation and Epoch are set if an operation sends the command.
 	Operation string `json:"operation,omitempty"`
@@ -34,7 +34,7 @@ func (st State) HasSettledFirmware(in *Instance) bool {
 }
 
 func (t *transition) noteFirmware(c *NoteFirmware) *Refusal {
-	if refused := t.requireLevel(LevelRealSize); refused != nil {
+	if refused := t.requireLevel(levelRealSize); refused != nil {
 		return refused
 	}
 	if op, ok := t.Operations.Get(c.Operation); c.Operation != "" && (!ok || op.Phase.Final() || op.Epoch != c.Epoch) {

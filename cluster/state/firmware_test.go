@@ -8,7 +8,7 @@ import (
 )
 
 func TestFirmwareSetAsideIsBounded(t *testing.T) {
-	st := State{Level: LevelRealSize}
+	st := State{Level: levelRealSize}
 	for n := range 3 * maxFirmwareAside {
 		f := &Firmware{UUID: "u", Use: FirmwareAside, Name: strconv.Itoa(n), Newer: n == 0}
 		st, _ = Apply(st, Entry{Index: uint64(n + 1), Command: Command{NoteFirmware: &NoteFirmware{Put: f}}})
@@ -19,7 +19,7 @@ func TestFirmwareSetAsideIsBounded(t *testing.T) {
 }
 
 func TestFirmwareOfAnOvertakenReadIsIgnored(t *testing.T) {
-	st, old := State{Level: LevelRealSize}, &Firmware{UUID: "u", Host: "host.a", Index: 5}
+	st, old := State{Level: levelRealSize}, &Firmware{UUID: "u", Host: "host.a", Index: 5}
 	st.Firmware = st.Firmware.With(old.Key(), old)
 	st.Instances = st.Instances.With("instance.vm",
 		&Instance{Address: "instance.vm", UUID: "u", Host: "host.a", Generation: 2, Phase: Active})

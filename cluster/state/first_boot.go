@@ -38,10 +38,10 @@ func (d *Desired) keyFingerprint(keypair spec.Address) Fingerprint {
 }
 
 // FirstBootFrom returns what to record for a guest that is built from its block in d. It returns nil below
-// LevelRealSize, and for the servers of API clients, who can change neither without a rebuild.
+// levelRealSize, and for the servers of API clients, who can change neither without a rebuild.
 func (st State) FirstBootFrom(d *Desired, a spec.Address) *FirstBoot {
 	want := d.Index.Instances[a]
-	if _, isObject := st.Objects.Get(string(a)); st.Level < LevelRealSize || want == nil || isObject {
+	if _, isObject := st.Objects.Get(string(a)); st.Level < levelRealSize || want == nil || isObject {
 		return nil
 	}
 	return &FirstBoot{UserData: FingerprintOf(want.UserData.HMAC), Key: d.keyFingerprint(want.Keypair)}
@@ -107,7 +107,7 @@ func (f *OutdatedFinder) BootData(in *Instance, want *spec.Instance) (names []st
 // operation reports it, or nil.
 func (t *transition) recordFirstBoot(op *Operation, found *Instance) {
 	old, ok := t.Instances.Get(string(op.Instance))
-	if !ok || found == nil || t.Level < LevelRealSize {
+	if !ok || found == nil || t.Level < levelRealSize {
 		return
 	}
 	boot := old.FirstBoot
@@ -120,7 +120,7 @@ func (t *transition) recordFirstBoot(op *Operation, found *Instance) {
 		if boot = found.FirstBoot; boot != nil {
 			boot = &FirstBoot{UserData: boot.UserData, Key: boot.Key, Rebuilt: op.Started}
 		}
-		if boot != nil && t.Level >= LevelFailover {
+		if boot != nil && t.Level >= levelFailover {
 			old = new(*old)
 			old.DeliveredKey = old.withBootKey(boot.Key)
 		}
@@ -175,7 +175,7 @@ func (t *transition) editFirstBoots(tenant string, edit func(*Instance) *FirstBo
 // their block leaves its address. Nothing is known of earlier edits, so such a guest is presumed to have first booted
 // with the user data and key of its block in the previous spec.
 func (t *transition) noteFirstEdits(tenant string) {
-	if t.Level < LevelRealSize || t.previousSpec == nil {
+	if t.Level < levelRealSize || t.previousSpec == nil {
 		return
 	}
 	before, now := t.previousSpec.Index, t.Desired.Index
@@ -209,7 +209,7 @@ const MaxRehashed = 15_000
 // rehashFirstBoots follows a rotation of the key by which secrets are compared, so that no guest seems outdated by it.
 // User data that the approval can't speak for becomes unknown.
 func (t *transition) rehashFirstBoots(c *Approve) {
-	if len(c.Rehashed) == 0 || t.Level < LevelRealSize {
+	if len(c.Rehashed) == 0 || t.Level < levelRealSize {
 		return
 	}
 	renewed := make(map[Fingerprint]Fingerprint, len(c.Rehashed))

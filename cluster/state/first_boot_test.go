@@ -41,13 +41,13 @@ func (m *machine) wantOutdated(want string) {
 	}
 }
 
-// exerciseRealSize follows a guest from before LevelRealSize and a new one through edits, a rotation and a rebuild.
+// exerciseRealSize follows a guest from before levelRealSize and a new one through edits, a rotation and a rebuild.
 func exerciseRealSize(t *testing.T) *machine {
 	m := machineWithSpec(t, specWithUserData("first"))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 	m.runBuild(createOp("1", web0, h0))
 	m.must(m.newApproval(specWithUserData("second")))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelRealSize}})
 	m.runBuild(createOp("2", web1, h1))
 	m.wantOutdated("/")
 	rotation := m.newApproval(specWithUserData("rehashed"))

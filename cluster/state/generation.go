@@ -33,7 +33,7 @@ func (t *transition) retireAbandonedMigrations(in *Instance) {
 // retireGenerations raises the generation of a shelved or terminated instance above last. A late call may still define
 // a domain with that one, which must look older than the stored disks, and than the guest once it is back.
 func (t *transition) retireGenerations(address spec.Address, uuid string, last uint64) {
-	if t.Level < LevelTeams {
+	if t.Level < levelTeams {
 		return
 	}
 	if s, ok := t.Shelved.Get(string(address)); ok && s.Instance.UUID == uuid {

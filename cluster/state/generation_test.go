@@ -11,7 +11,7 @@ func TestGenerationsAreNotUsedAgain(t *testing.T) {
 	for kind, leave := range map[Kind]Action{Unshelve: Shelve, Undelete: Terminate} {
 		t.Run(string(kind), func(t *testing.T) {
 			m := machineWithSpec(t, fleet(2, 1))
-			m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+			m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 			create := createOp("1", web0, h0)
 			create.Build.TrashRetention = time.Hour
 			in := m.begin(create)
@@ -40,7 +40,7 @@ func TestGenerationsAreNotUsedAgain(t *testing.T) {
 // The host that a migration has tried first may hold a domain with the same generation as the guest.
 func TestShelvedImagesAreNewerThanEveryTriedHost(t *testing.T) {
 	m := machineWithSpec(t, fleet(3, 1))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 	m.begin(createOp("1", web0, h0))
 	m.must(finish("1", ""))
 	m.begin(Operation{ID: "2", Action: Migrate, Kind: Cold, Instance: web0, From: h0, To: h1})

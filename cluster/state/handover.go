@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec/stack"
 )
 
-// HandOver gives a stack that no folder owns to one, without an operation. It needs LevelClients. The objects whose
-// blocks the folder has stay, so that clients still find their ids and names.
+// HandOver gives a stack that no folder owns to one, without an operation. The objects whose blocks the folder has
+// stay, so that clients still find their ids and names.
 type HandOver struct {
 	// Manifest is the folder's spec, whose chunks were put before. Its moved blocks rename the objects.
 	Manifest Revision `json:"manifest"`
@@ -75,7 +75,7 @@ func (t *transition) handOver(c *HandOver) *Refusal {
 // checkHandOver returns the folder's spec if the stack is still as it was when that was written.
 func (t *transition) checkHandOver(c *HandOver) (*spec.Spec, *Refusal) {
 	tenant := c.Manifest.TenantName()
-	if refused := t.requireLevel(LevelClients); refused != nil {
+	if refused := t.requireLevel(levelClients); refused != nil {
 		return nil, refused
 	}
 	if refused := t.CheckExport(tenant); refused != nil {

@@ -113,7 +113,7 @@ func (t *transition) hasFlavorOf(in *Instance, want *spec.Instance) bool {
 	if f := t.Desired.Index.Flavors[want.Flavor]; f == nil || !in.IsSizeOf(in.Nominal(), f) {
 		return false
 	}
-	if t.Level < LevelTeams {
+	if t.Level < levelTeams {
 		return true
 	}
 	needs, err := t.Desired.NeedsOfExisting(want, in)
@@ -223,7 +223,7 @@ func (t *transition) withdrawAssignedResizes(moved *Operation) {
 // because an admin's client may put such a flavor into a project.
 func (st State) checkOwnDevices(part *spec.Spec) (found []stack.Conflict) {
 	for i := range part.Flavors {
-		if f := &part.Flavors[i]; part.Tenant && st.Level >= LevelTeams && f.ExtraSpecs[hardware.AliasKey] != "" {
+		if f := &part.Flavors[i]; part.Tenant && st.Level >= levelTeams && f.ExtraSpecs[hardware.AliasKey] != "" {
 			found = append(found, stack.Conflict{Address: f.Address, Source: f.Source,
 				Summary: fmt.Sprintf("%s can't ask for PCI devices in a tenant's folder", f.Address),
 				Advice:  "Use a flavor that the host stack shares."})
@@ -239,25 +239,4 @@ func (in *Instance) DeviceObstacle() *Obstacle {
 	}
 	return &Obstacle{Prevents: CanMoveLive,
 		Why: fmt.Sprintf("a PCI device of its host (%s) is passed through to it", in.Assignment.Needs.PCI[0].Alias)}
-}
-
-// assignsHardware reports whether a spec or operations have a part in the assignment of hardware.
-func assignsHardware(s *spec.Spec, ops []Operation) bool {
-	for i := range ops {
-		if ops[i].Holds() != nil {
-			return true
-		}
-	}
-	for i := range s.Hosts {
-		if h := &s.Hosts[i]; !h.Hardware.IsZero() || h.Capacity != nil && h.Capacity.Shape != (hardware.Shape{}) {
-			return true
-		}
-	}
-	for i := range s.Flavors {
-		if s.Flavors[i].ShapesGuests() {
-			return true
-		}
-	}
-	_, weighs := s.Scheduler.Multipliers["pci"]
-	return weighs || len(s.Scheduler.PCIAliases) > 0
 }

@@ -8,9 +8,8 @@ import (
 
 // Limits on the history.
 const (
-	maxEventsMain = 1000    // at LevelMain
-	maxEvents     = 10_000  // from LevelServed on, and for each HistoryPart from LevelTeams on
-	maxEventText  = 2 << 10 // bytes of the message of a tenant's event, from LevelTeams on
+	maxEvents    = 10_000  // in all, or for each HistoryPart from levelTeams on
+	maxEventText = 2 << 10 // bytes of the message of a tenant's event
 )
 
 // HistoryPart counts events that only push out each other. A stack has a part for change events, one for access events,
@@ -37,7 +36,7 @@ func (e *Event) partName() string {
 func (t *transition) addEvent(e Event) {
 	t.LastEvent++
 	e.Seq, e.At, e.Index = t.LastEvent, t.Time, t.Index
-	if t.Level < LevelDrift {
+	if t.Level < levelDrift {
 		e.Routine = ""
 	}
 	if len(e.Message) > maxEventText && t.tenantFromLevelTeams(e.Owner()) != "" {
@@ -45,12 +44,10 @@ func (t *transition) addEvent(e Event) {
 	}
 	t.History = t.History.With(eventKey(e.Seq), &e)
 	switch {
-	case t.Level >= LevelTeams:
+	case t.Level >= levelTeams:
 		t.countEvent(&e)
-	case t.Level >= LevelServed && e.Seq > maxEvents:
+	case e.Seq > maxEvents:
 		t.History = t.History.Without(eventKey(e.Seq - maxEvents))
-	case t.Level < LevelServed && e.Seq > maxEventsMain:
-		t.History = t.History.Without(eventKey(e.Seq - maxEventsMain))
 	}
 }
 
@@ -60,9 +57,9 @@ func (t *transition) addOperationEvent(op *Operation, message string) {
 	if op.Action == CacheImage {
 		e.Tenant = t.tenantFromLevelTeams(op.Owner())
 	}
-	if now, ok := t.Operations.Get(op.ID); ok && t.Level >= LevelTeams {
+	if now, ok := t.Operations.Get(op.ID); ok && t.Level >= levelTeams {
 		e.Outcome, e.Routine = now.eventOutcome(), t.routineOf(now)
-		if t.Level >= LevelRealSize && now.hasRestarted() {
+		if t.Level >= levelRealSize && now.hasRestarted() {
 			e.Outcome = OutcomeRestarted
 		}
 	}
@@ -92,18 +89,18 @@ func (t *transition) countEvent(e *Event) {
 	t.HistoryParts = t.HistoryParts.With(key, &part)
 }
 
-// initHistoryParts counts the events that there are when the record reaches LevelTeams.
+// initHistoryParts counts the events that there are when the record reaches levelTeams.
 func (t *transition) initHistoryParts(level uint32) {
-	if t.Level < LevelTeams && level >= LevelTeams {
+	if t.Level < levelTeams && level >= levelTeams {
 		for _, e := range t.History.All() {
 			t.countEvent(e)
 		}
 	}
 }
 
-// tenantFromLevelTeams returns tenant, or "" below LevelTeams, where all stacks share the fleet's limits.
+// tenantFromLevelTeams returns tenant, or "" below levelTeams, where all stacks share the fleet's limits.
 func (t *transition) tenantFromLevelTeams(tenant string) string {
-	if t.Level < LevelTeams {
+	if t.Level < levelTeams {
 		return ""
 	}
 	return tenant

@@ -39,7 +39,7 @@ func (t *transition) setInventory(c *SetInventory) *Refusal {
 	if _, known := t.Hosts.Get(string(c.Host)); !known && t.Incomplete {
 		h.Unread, h.Outdated = true, true
 	}
-	if t.Level >= LevelRealSize && c.URI != "" && c.URI != h.AnsweredAt {
+	if t.Level >= levelRealSize && c.URI != "" && c.URI != h.AnsweredAt {
 		h.AnsweredAt = c.URI
 		t.Hosts = t.Hosts.With(string(c.Host), h)
 	}
@@ -81,7 +81,7 @@ func (t *transition) recordUnclaim(address spec.Address) {
 }
 
 func (t *transition) countDeparture() {
-	if t.Level >= LevelDefaults {
+	if t.Level >= levelDefaults {
 		t.Departures++
 	}
 }

@@ -4,7 +4,7 @@ import "github.com/novaplan/novaplan/spec"
 
 // IsNewBoot reports whether the ID of a host's boot, which may be "", is to be recorded. h may be nil.
 func (st State) IsNewBoot(h *Host, boot string) bool {
-	return st.Level >= LevelFailover && boot != "" && h != nil && h.Boot != boot
+	return st.Level >= levelFailover && boot != "" && h != nil && h.Boot != boot
 }
 
 // noteBoot stores a copy of a host with a new boot, and tells of its reboot if an earlier one is known.

@@ -35,7 +35,7 @@ func (st State) IsRetired(host spec.Address) bool {
 // writeOff ends an instance or volume that has left the spec together with its retired host, where no operation can
 // run. Its files go to the trash.
 func (t *transition) writeOff(address spec.Address) {
-	if t.Level < LevelRealSize || t.Busy(address) != nil {
+	if t.Level < levelRealSize || t.Busy(address) != nil {
 		return
 	}
 	if in, ok := t.Instances.Get(string(address)); ok && t.IsRetired(in.Host) && in.Phase != Frozen &&

@@ -48,7 +48,7 @@ func (st State) HostAtWork(next *spec.Spec) spec.Address {
 
 // HostNames maps the current addresses of hosts in lists to their addresses in next, where these differ.
 func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
-	if st.Level < LevelContent || st.Desired == nil || next == nil || next.Tenant || next == st.Desired.Spec ||
+	if st.Level < levelContent || st.Desired == nil || next == nil || next.Tenant || next == st.Desired.Spec ||
 		st.hasSameHosts(next) {
 		return nil
 	}
@@ -213,7 +213,7 @@ func (h *Host) Block() *spec.Host {
 // rememberDepartedHosts stores the block of each host that leaves a list, so that the host stays reachable. Old
 // revisions cannot serve for that, because another host may get the same address.
 func (t *transition) rememberDepartedHosts() {
-	if t.Level < LevelContent {
+	if t.Level < levelContent {
 		return
 	}
 	for a, old := range t.Hosts.All() {

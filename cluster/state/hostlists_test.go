@@ -47,11 +47,11 @@ func TestHostNames(t *testing.T) {
 			specWithHostList([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "c"}),
 			map[spec.Address]spec.Address{"host.kvm[2]": "host.kvm[1]", "host.kvm[1]": `host.kvm["kvm-01"]`}},
 	} {
-		st := State{Level: LevelContent, Desired: NewDesired(test.was)}
+		st := State{Level: levelContent, Desired: NewDesired(test.was)}
 		if got := st.HostNames(test.is); !maps.Equal(got, test.want) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
 		}
-		st.Level = LevelLifecycle
+		st.Level = levelFirst
 		if len(st.HostNames(test.is)) > 0 {
 			t.Errorf("%s: a member of an older version would keep its names", name)
 		}

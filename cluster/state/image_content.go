@@ -72,7 +72,7 @@ func (st State) isImageSwitched(in *Instance, image *spec.Image) bool {
 }
 
 // hasStandInDigest reports whether the digest of a simulated image is a placeholder rather than a hash of content.
-// Before LevelContent, the placeholder was derived from the image's path.
+// Before levelContent, the placeholder was derived from the image's path.
 func (in *Instance) hasStandInDigest() bool {
 	if in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) {
 		return true
@@ -82,7 +82,7 @@ func (in *Instance) hasStandInDigest() bool {
 }
 
 // Wording returns the spec.Image.Wording of the image that the instance was built from. For an instance recorded before
-// LevelContent, it is derived from the image's path.
+// levelContent, it is derived from the image's path.
 func (in *Instance) Wording() string {
 	if in.ImageWritten != "" {
 		return in.ImageWritten
@@ -90,17 +90,13 @@ func (in *Instance) Wording() string {
 	return (&spec.Image{Address: in.Image, Location: in.ImageSource, Checksum: in.ImageChecksum}).Wording()
 }
 
-// TakeImage sets the image that the instance is built from. The wording is stored only from LevelContent on.
-func (in *Instance) TakeImage(image *spec.Image, level uint32) {
+// TakeImage sets the image that the instance is built from.
+func (in *Instance) TakeImage(image *spec.Image) {
 	in.Image, in.ImageSource, in.ImageChecksum, in.ImageDigest = image.Address, image.Location, image.Checksum,
 		image.Content()
-	in.RootOrigin = ""
+	in.RootOrigin, in.ImageWritten = "", image.Wording()
 	if in.KeepsProperties {
 		in.KeepsProperties, in.ImageProperties = false, nil
-	}
-	in.ImageWritten = ""
-	if level >= LevelContent {
-		in.ImageWritten = image.Wording()
 	}
 }
 
@@ -134,7 +130,7 @@ func (t *transition) updatedImageRef(in *Instance, want *spec.Instance) imageRef
 
 // imageRefFor is updatedImageRef for a given image of the spec, which may be nil.
 func (t *transition) imageRefFor(in *Instance, now *spec.Image) imageRef {
-	if t.Level < LevelContent || now == nil {
+	if t.Level < levelContent || now == nil {
 		return in.imageRef()
 	}
 	pair := imagePair{in.imageRef(), now}
@@ -219,7 +215,7 @@ func (t *transition) updatedTakenBack(in *Instance, want *spec.Instance) *BuiltF
 // preserveImageRename copies the recorded image name to found if the image was renamed during an operation, which still
 // reports the old name.
 func (t *transition) preserveImageRename(old, found *Instance) {
-	if t.Level < LevelContent || t.Desired == nil || old.Image == found.Image ||
+	if t.Level < levelContent || t.Desired == nil || old.Image == found.Image ||
 		old.ImageDigest != found.ImageDigest && old.Phase != Building {
 		return
 	}

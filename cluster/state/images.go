@@ -20,7 +20,7 @@ type CachedImage struct {
 	Image    spec.Address `json:"image,omitempty"`
 	Source   string       `json:"source,omitempty"`
 	Checksum string       `json:"checksum,omitempty"`
-	Digest   string       `json:"digest,omitempty"` // "sha256:..." of its content, from LevelContent on
+	Digest   string       `json:"digest,omitempty"` // "sha256:..." of its content
 }
 
 // Key returns the image's key in State.Images.
@@ -33,9 +33,6 @@ type NoteImages struct {
 }
 
 func (t *transition) noteImages(c *NoteImages) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	for i := range c.Used {
 		image := c.Used[i]
 		if image.Volume == "" || image.Host == "" && !image.Pool.Shared {
@@ -97,7 +94,7 @@ func (st State) imageRetention(pool Pool) time.Duration {
 
 // preserveRemovedImages saves the properties of the images that next removes in the instances built from them.
 func (t *transition) preserveRemovedImages(next *spec.Spec) {
-	if t.Desired == nil || t.Level < LevelLifecycle {
+	if t.Desired == nil {
 		return
 	}
 	left := maps.Clone(t.Desired.Index.Images)
@@ -114,7 +111,7 @@ func (t *transition) preserveRemovedImages(next *spec.Spec) {
 // including shelved and trashed ones.
 func (t *transition) copyImageProperties(images map[spec.Address]*spec.Image) {
 	t.editBuiltFrom(images, func(in *Instance) {
-		if t.Level < LevelRealSize {
+		if t.Level < levelRealSize {
 			in.ImageProperties = images[in.Image].Properties
 		} else { // A later block at the same address may be of another system.
 			in.inherit(in.InheritedProperties(t.WantedImage(in.Image)), nil)

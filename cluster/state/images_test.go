@@ -10,7 +10,7 @@ import (
 // TestIdleImages: an image is idle once it has been unused for its pool's configured time, but never during an
 // operation or while a clock jump blocks deletions.
 func TestIdleImages(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	image := CachedImage{
 		Host: h0, Pool: Pool{Path: "/p"}, Volume: "np-image-1.qcow2", UsedAt: m.st.Time.Add(-time.Hour),
 	}

@@ -36,7 +36,7 @@ func (st State) EndedLives() map[string]bool {
 // a number from its old address, which may be lower than the new address's count. The count must not decrease, or a
 // UUID would be assigned twice.
 func (t *transition) recordIncarnation(in *Instance) {
-	if lives, _ := t.Lives.Get(string(in.Address)); lives < in.Incarnation || t.Level < LevelServed {
+	if lives, _ := t.Lives.Get(string(in.Address)); lives < in.Incarnation {
 		t.Lives = t.Lives.With(string(in.Address), in.Incarnation)
 	}
 }

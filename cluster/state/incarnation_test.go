@@ -47,7 +47,6 @@ func TestALifeIsNotGivenTwice(t *testing.T) {
 	s := fleet(2, 0)
 	s.Moved = []spec.Moved{{From: web0, To: db}}
 	m.approve(s)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelServed}})
 	m.must(Command{Retarget: &Retarget{Operation: "3", Epoch: 1, To: h1, Error: "no space"}})
 	m.must(finish("3", "nor there"))
 	m.approve(nil, createOp("4", db, h0))

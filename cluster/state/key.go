@@ -91,7 +91,7 @@ func (in *Instance) withBootKey(key Fingerprint) *DeliveredKey {
 // noteKeypairUsers doubts the keys of the guests whose blocks have just got a keypair_user. That need not be the user
 // who got the key at the first boot.
 func (t *transition) noteKeypairUsers() {
-	if t.Level < LevelFailover || t.previousSpec == nil {
+	if t.Level < levelFailover || t.previousSpec == nil {
 		return
 	}
 	for i := range t.Desired.Spec.Instances {
@@ -129,7 +129,7 @@ const (
 
 // HasEditedKey reports whether a guest's config drive may have another key than its block.
 func (st State) HasEditedKey(in *Instance, want *spec.Instance) bool {
-	return st.Level >= LevelFailover && want != nil && in.FirstBoot != nil &&
+	return want != nil && in.FirstBoot != nil &&
 		in.FirstBoot.Key != st.Desired.keyFingerprint(want.Keypair)
 }
 
@@ -137,7 +137,7 @@ func (st State) HasEditedKey(in *Instance, want *spec.Instance) bool {
 // those are unknown.
 func (st State) KeysOf(in *Instance) *DeliveredKey {
 	switch had := in.DeliveredKey; {
-	case st.Level < LevelDefaults:
+	case st.Level < levelDefaults:
 		return nil
 	case had != nil:
 		keys := in.WithKey(had)
@@ -195,7 +195,7 @@ func (in *Instance) WithOlderKeys(keys *DeliveredKey) *DeliveredKey {
 // inheritKeys follows an operation that may have given an instance the system of a backup or a snapshot.
 func (t *transition) inheritKeys(op *Operation) {
 	old, ok := t.Instances.Get(string(op.Instance))
-	if !ok || t.Level < LevelDefaults {
+	if !ok || t.Level < levelDefaults {
 		return
 	}
 	keys, isRestored := t.RestoredKeys(old, op)

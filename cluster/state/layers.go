@@ -17,7 +17,7 @@ type Layer struct {
 	Needed bool `json:"needed,omitempty"`
 }
 
-// NoteLayer adds a layer to an instance, changes it or removes it. It needs LevelDrift.
+// NoteLayer adds a layer to an instance, changes it or removes it.
 type NoteLayer struct {
 	Epoch    uint64       `json:"epoch"`
 	Instance spec.Address `json:"instance"`
@@ -61,7 +61,7 @@ func (in *Instance) LayerFile(l Layer) HostedDisk {
 }
 
 func (t *transition) noteLayer(c *NoteLayer) *Refusal {
-	if refused := t.requireLevel(LevelDrift); refused != nil {
+	if refused := t.requireLevel(levelDrift); refused != nil {
 		return refused
 	}
 	if c.Epoch != t.entry.Term {

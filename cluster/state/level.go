@@ -1,177 +1,145 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 
-	"github.com/novaplan/novaplan/internal/attribute"
 	"github.com/novaplan/novaplan/spec"
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
-// State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
-// force, because older members would halt.
-const Level uint32 = 15
+// State.Level, which a command raises once all members support it.
+const Level = levelDefaults
 
-// The levels.
+// Floor is the level of the previous release. Only this package works on a record below it; see DESIGN.md.
+const Floor = levelFailover
+
+// The levels. A release has written each of 4, 8, 11, 12, 13 and 14, and only Apply can read those logs.
 const (
-	// LevelMain is the main job: revisions, operations, instances.
-	LevelMain uint32 = 1
-	// LevelServed adds server features: tokens, pending plans, settings, idempotent requests, revoked certificates, and
-	// the author and origin of events. It also adds Operation.Unit, Host.Unread and the table of cached images.
-	LevelServed uint32 = 2
-	// LevelEpochs adds State.Epoch (see BeginEpoch) and Host.Gone.
-	LevelEpochs uint32 = 3
-	// LevelLifecycle adds Nova's instance actions beyond power and migration, such as reboot, resize and shelve.
-	// LevelOf determines whether a spec or operations need it.
-	LevelLifecycle uint32 = 4
-	// LevelContent adds features that preserve disks through ordinary edits: images identified by content, disks
+	// levelContent adds features that preserve disks through ordinary edits: images identified by content, disks
 	// restored from the trash, and EmptyTrash. It also adds token use, sessions and the lifetime of new tokens.
-	LevelContent uint32 = 5
-	// LevelStacks adds tenant stacks with revisions of their own, shared blocks, quotas, and credentials of a tenant.
-	LevelStacks uint32 = 6
-	// LevelClients adds what OpenStack and EC2 clients need: stacks that the API owns, and access keys. It also adds
+	levelContent uint32 = 5
+	// levelStacks adds tenant stacks with revisions of their own, shared blocks, quotas, and credentials of a tenant.
+	levelStacks uint32 = 6
+	// levelClients adds what OpenStack and EC2 clients need: stacks that the API owns, and access keys. It also adds
 	// filters, weighers and external schedulers that a spec defines.
-	LevelClients uint32 = 7
-	// LevelAdoption adds adopted guests and the features that they need: CD-ROMs, changes of NICs, disks that move
+	levelClients uint32 = 7
+	// levelAdoption adds adopted guests and the features that they need: CD-ROMs, changes of NICs, disks that move
 	// between pools, and backups that are kept elsewhere.
-	LevelAdoption uint32 = 8
-	// LevelIdentity adds identities that distinguish files, disks or backups of the same name, and the operations that
+	levelAdoption uint32 = 8
+	// levelIdentity adds identities that distinguish files, disks or backups of the same name, and the operations that
 	// rely on them.
-	LevelIdentity uint32 = 9
-	// LevelMaintenance adds rolls, the scheduler's decisions, and its settings for room, survival and balance.
-	LevelMaintenance uint32 = 10
-	// LevelTeams adds tenant isolation: storage limits, the fleet's consent, and stricter and richer filters. It also
+	levelIdentity uint32 = 9
+	// levelMaintenance adds rolls, the scheduler's decisions, and its settings for room, survival and balance.
+	levelMaintenance uint32 = 10
+	// levelTeams adds tenant isolation: storage limits, the fleet's consent, and stricter and richer filters. It also
 	// adds logins through OpenID Connect, fencing, Ceph and LVM pools, boot volumes, TPMs and dedicated hardware.
-	LevelTeams uint32 = 11
-	// LevelRealSize adds what large and long-lived guests need: moves within a pool that is over-promised, settings for
+	levelTeams uint32 = 11
+	// levelRealSize adds what large and long-lived guests need: moves within a pool that is over-promised, settings for
 	// slow work, and a record of what each guest got at its first boot. It also adds the ways out of mishaps: resolve,
 	// cancel, lost hosts and pools, and the shutdown of a site. Rollouts wait until guests are ready.
-	LevelRealSize uint32 = 12
-	// LevelDrift adds what it takes to follow changes by hand: the action PutBack, and the autostart of guests that
+	levelRealSize uint32 = 12
+	// levelDrift adds what it takes to follow changes by hand: the action PutBack, and the autostart of guests that
 	// novaplan built. It also adds the names and sources of variables, an operation that takes the address which an
 	// earlier one frees, a migration that begins with a shrunk guest, and backups that follow a shelved guest's rename.
 	// For servers that are left alone it adds ConfigBlocks, recorded stops, the hold of restored stacks, and the sealed
 	// password of an instance. Routine events get their own parts of the history. Local disks get replicas.
-	LevelDrift uint32 = 13
-	// LevelFailover adds what a guest needs to fail over unattended: the disks of a dead host are held until somebody
+	levelDrift uint32 = 13
+	// levelFailover adds what a guest needs to fail over unattended: the disks of a dead host are held until somebody
 	// decides, replicas are compared with their disks and kept when in doubt, and shared pools have an identity.
 	// It also adds stops that bind a tenant and outlast the trash, and the boots of hosts. Blocks get
 	// autostart and devices, running guests get keys, and config drives follow the edits of networks.
-	LevelFailover uint32 = 14
-	// LevelDefaults adds what safe defaults need: the authority that certifies hosts, shutdowns that never cut the
+	levelFailover uint32 = 14
+	// levelDefaults adds what safe defaults need: the authority that certifies hosts, shutdowns that never cut the
 	// power unasked, and the settings by which a spec accepts a risk.
-	LevelDefaults uint32 = 15
+	levelDefaults uint32 = 15
 )
 
-// LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
-// an older member would halt or misinterpret them.
-func LevelOf(s *spec.Spec, ops []Operation) uint32 {
-	level := levelOfFeatures(s, ops)
-	if s.AcceptsRisks() {
-		level = LevelDefaults
+// LevelError means that not every member supports a request yet. An older member would halt on it, or misread it.
+type LevelError struct{ Has, Needs uint32 }
+
+func (e *LevelError) Error() string {
+	return fmt.Sprintf("not every server is new enough for this: the record is at level %d, and this needs level %d",
+		e.Has, e.Needs)
+}
+
+// needLevel returns a LevelError if the record is below a level. An empty record will begin at the highest.
+func (st State) needLevel(level uint32) error {
+	if st.isBelow(level) {
+		return &LevelError{Has: st.Level, Needs: level}
 	}
-	for i := range s.Instances {
-		level = max(level, attribute.Level(&s.Instances[i]))
-		if s.Instances[i].ConfigDrive.Type == spec.Ignition || s.Instances[i].Update.Reverts() {
-			level = max(level, LevelRealSize)
-		}
-		if !s.Instances[i].AdminPass.IsZero() || s.Instances[i].KeepsForeignHardware() {
-			level = max(level, LevelDrift)
-		}
-		if r := s.Instances[i].Replica; r != nil && (r.Quiesce || r.CompareInterval != 0) {
-			level = max(level, LevelFailover)
-		}
-		if s.Instances[i].HasDeviceOptions() {
-			level = max(level, LevelDefaults)
-		}
-		if s.Instances[i].MovesDespite() != nil {
-			level = max(level, LevelFailover)
-		}
-		if len(s.Instances[i].Attach) > maxOlderVolumes {
-			level = max(level, LevelRealSize)
-		}
-		if slices.ContainsFunc(s.Instances[i].Attach, func(a spec.Attach) bool { return a.Boot || a.ReadOnly }) {
-			level = max(level, LevelTeams)
-		}
+	return nil
+}
+
+func (st State) isBelow(level uint32) bool { return st.Level != 0 && st.Level < level }
+
+// CheckFloor returns a LevelError if the record is below the Floor.
+func (st State) CheckFloor() error { return st.needLevel(Floor) }
+
+// CheckCommand returns a LevelError if a command must not be proposed before the level has risen.
+func (st State) CheckCommand(c *Command) error {
+	switch {
+	case c.RaiseLevel != nil:
+		return nil
+	case c.NoteCheckedBoot != nil:
+		return st.needLevel(levelDefaults)
 	}
-	for in := range s.BackupSubjects {
-		if in.Backup.VerifyBudget != 0 {
-			level = max(level, LevelDrift)
-		}
-	}
-	if slices.ContainsFunc(s.Buckets, func(b spec.Bucket) bool { return b.TrustChecksums || b.Addressing != "" }) {
-		level = max(level, LevelDrift)
-	}
-	for i := range s.Volumes {
-		if s.Volumes[i].DescribesFile() {
-			level = max(level, LevelDrift)
-		}
+	return st.CheckFloor()
+}
+
+// CheckLevel returns a LevelError if a spec or an operation must not be proposed before the level has risen.
+func (st State) CheckLevel(s *spec.Spec, ops []Operation) error {
+	level := Floor
+	if s.AcceptsRisks() || slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.HasDeviceOptions() }) {
+		level = levelDefaults
 	}
 	for i := range ops {
-		level = max(level, ops[i].Variant().Level)
-		if ops[i].CutsPower || ops[i].WasOn || ops[i].WhileOff {
-			level = max(level, LevelDefaults)
-		}
-		if len(ops[i].Buses) > 0 {
-			level = max(level, LevelDrift)
-		}
-		if ops[i].Backup.needsLevelFailover() || ops[i].Compares || ops[i].Doubt != "" || ops[i].Named ||
-			ops[i].Snapshot.IsForDownload() {
-			level = max(level, LevelFailover)
-		}
-		if ops[i].Recovery != nil {
-			level = max(level, LevelRealSize)
-		}
-		if ops[i].KeepsSource || ops[i].Reverts || ops[i].FromReplica ||
-			!ops[i].Build.TPM().IsZero() || !ops[i].Setup.OrNone().Security.TPM.IsZero() {
-			level = max(level, LevelTeams)
+		op := &ops[i]
+		level = max(level, op.Variant().level)
+		if op.CutsPower || op.WasOn || op.WhileOff || op.resizesEvacuee() {
+			level = max(level, levelDefaults)
 		}
 	}
-	return level
+	return st.needLevel(level)
 }
 
-// levelOfFeatures is LevelOf for the features that the tables of attributes and actions don't cover.
-func levelOfFeatures(s *spec.Spec, ops []Operation) uint32 {
-	isISO := func(i spec.Image) bool { return i.Format == spec.FormatISO }
-	isPrecached := func(i spec.Image) bool { return i.Precache != nil }
-	limitsCache := func(p spec.Pool) bool { return p.ImageRetention != 0 || p.ImageCacheLimit != 0 }
-	switch {
-	case slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Generation != 0 }):
-		return LevelFailover
-	case backsUpVolumes(s, ops), s.Migration.ProgressTimeout != 0, s.UsesOffsite(), s.HasBackupPolicy(),
-		len(s.CPUChoices()) > 0, s.HasRoutingGuests(), s.UsesReadiness(), s.SucceedsNova(), s.HasTransfers(),
-		s.UsesDHCP(spec.DHCPDnsmasq, spec.DHCPLibvirt):
-		return LevelRealSize
-	case s.HasLinkSettings(), s.HasRichFilters(), s.UsesFencing(), slices.ContainsFunc(s.Quotas, hasTerms),
-		slices.ContainsFunc(s.Pools, func(p spec.Pool) bool { return p.Cache != "" || !p.Traits().Files }):
-		return LevelTeams
-	case slices.ContainsFunc(s.Flavors, func(f spec.Flavor) bool { return f.HasSetupOrTraits() }), s.UsesTraits():
-		return LevelTeams
-	case assignsHardware(s, ops), s.HasSegments(), copiesVolumes(s):
-		return LevelTeams
-	case s.Scheduler.HasMaintenance():
-		return LevelMaintenance
-	case shiftsSnapshots(s), s.ImportsAppliances(), restoresWithIdentity(ops):
-		return LevelIdentity
-	case s.HasRichNetworks(), usesBackupStores(s, ops), len(s.Checks) > 0, s.UsesModules(), s.HasImportedImages(),
-		slices.ContainsFunc(s.Images, isISO):
-		return LevelAdoption
-	case s.Scheduler.HasOwn():
-		return LevelClients
-	case stack.UsesStacks(s):
-		return LevelStacks
-	case hasShifts(s), s.HasLogins(), s.HasRoutes():
-		return LevelContent
-	case len(s.Snapshots) > 0, len(s.Volumes) > 0, len(s.SecurityGroups) > 0, s.Migration.Hard(),
-		slices.ContainsFunc(s.Pools, limitsCache), slices.ContainsFunc(s.Images, isPrecached):
-		return LevelLifecycle
+// Storable returns a spec without the marks that a record of a level can't keep. They aren't settings: files that
+// the previous release has applied get them too.
+func Storable(s *spec.Spec, level uint32) *spec.Spec {
+	if (State{Level: level}).isBelow(levelDefaults) {
+		return s.WithoutWrittenDefaults()
 	}
-	return LevelMain
+	return s
 }
 
-// requireServed refuses a command if the record is below LevelServed.
-func (t *transition) requireServed() *Refusal { return t.requireLevel(LevelServed) }
+// Raised returns the record as its next writer will have it, at the highest level. Its index and its history stay, so
+// the result is only for reading.
+func (st State) Raised() State {
+	if !st.isBelow(Level) {
+		return st
+	}
+	t := transition{State: st, entry: Entry{Index: st.Index, Term: st.Term, At: st.Time}, previousTerm: st.Term}
+	t.setLevel(Level)
+	return t.indexedLike(&st)
+}
+
+func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
+	if c.Level <= t.Level {
+		return refuse(Invalid, "level %d is in force, %d is not above it", t.Level, c.Level)
+	}
+	t.setLevel(c.Level)
+	t.addEvent(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})
+	return nil
+}
+
+// setLevel migrates the record to a higher level.
+func (t *transition) setLevel(level uint32) {
+	t.initTokenTracking(level)
+	t.initHistoryParts(level)
+	t.holdEarlierLosses(level)
+	t.clampEarlierJumps(level)
+	t.Level = level
+}
 
 // requireLevel refuses a command if the record is below level.
 func (t *transition) requireLevel(level uint32) *Refusal {

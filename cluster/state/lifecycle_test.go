@@ -27,7 +27,6 @@ func exerciseLifecycle(t *testing.T) *machine {
 	}
 	old := fleet(3, 5)
 	m := machineWithSpec(t, old)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	m.take(s)
 	for i, host := range []spec.Address{h0, h0, h1, h2, h2} {
 		op := createOp("c"+string(rune('0'+i)), s.Instances[i].Address, host)

@@ -209,10 +209,10 @@ func TestHistoryIsBounded(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 1))
 	m.approve(nil, createOp("1", web0, h0))
 	m.run("1")
-	for i := range maxEventsMain {
+	for i := range maxEvents {
 		m.must(Command{Freeze: &Freeze{Instance: web0, Why: fmt.Sprint(i)}})
 	}
-	if m.st.History.Len() != maxEventsMain {
+	if m.st.History.Len() != maxEvents {
 		t.Errorf("%d events", m.st.History.Len())
 	}
 }
@@ -220,7 +220,6 @@ func TestHistoryIsBounded(t *testing.T) {
 // TestWrongClock: a leader whose clock was years ahead leaves no deadlines that far in the future.
 func TestWrongClock(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 2))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	m.take(nil, createOp("1", web0, h0))
 	m.run("1")
 	right := m.now
@@ -259,7 +258,6 @@ func TestClockBehind(t *testing.T) {
 
 func clockBehind(t *testing.T, ahead bool) {
 	m := machineWithSpec(t, fleet(1, 2))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	if ahead {
 		now := m.now
 		m.now = now.AddDate(4, 0, 0)

@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func TestLoginsAndOlderVersions(t *testing.T) {
+func TestLoginsOfImages(t *testing.T) {
 	const url = "https://ci:new@images.example.org/os.qcow2"
 	s := &spec.Spec{Images: []spec.Image{{Address: "image.os"}}}
 	s.Images[0].SetURL(url)
@@ -15,10 +15,10 @@ func TestLoginsAndOlderVersions(t *testing.T) {
 	if got := (state.State{}).Compare(built, &s.Images[0]); got != state.SameImage {
 		t.Errorf("an instance that was recorded with its login has another image: %v", got)
 	}
-	if _, _, err := state.EncodeSpec(s); err == nil || state.LevelOf(s, nil) != state.LevelContent {
-		t.Errorf("a login that isn't sealed: level %d, %v", state.LevelOf(s, nil), err)
+	if _, _, err := state.EncodeSpec(s); err == nil {
+		t.Error("a login that isn't sealed was encoded")
 	}
-	if s.InlineLogins(); s.Images[0].Location != url || state.LevelOf(s, nil) != state.LevelMain {
-		t.Errorf("for older members: %+v", s.Images[0])
+	if s.InlineLogins(); s.Images[0].Location != url {
+		t.Errorf("without a key: %+v", s.Images[0])
 	}
 }

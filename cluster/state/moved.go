@@ -24,10 +24,10 @@ func (st State) Propose(sp *spec.Spec) State {
 			t.applyMoved(m)
 		}
 	}
-	if t.Level >= LevelContent && hasShifts(sp) {
+	if t.Level >= levelContent && hasShifts(sp) {
 		t.applyShifts(sp)
 	}
-	if t.Level >= LevelContent {
+	if t.Level >= levelContent {
 		t.unparkTrash(sp)
 	}
 	if t.previousSpec != nil {
@@ -49,7 +49,7 @@ func (st State) Propose(sp *spec.Spec) State {
 // applyMoved applies a moved block throughout the record. Domains keep their old stamp until the planner has them
 // redefined.
 func (t *transition) applyMoved(m spec.Moved) {
-	if t.Level >= LevelContent && m.From.Kind() == "host" {
+	if t.Level >= levelContent && m.From.Kind() == "host" {
 		t.moveHosts(m)
 		return
 	}
@@ -99,7 +99,7 @@ func (in *Instance) renameReferences(now func(spec.Address) spec.Address) {
 
 // currentAddress applies the spec's moved blocks to an address that an operation has held since it started.
 func (t *transition) currentAddress(a spec.Address) spec.Address {
-	if t.Level < LevelLifecycle || t.Desired == nil {
+	if t.Desired == nil {
 		return a
 	}
 	for _, m := range t.Desired.Spec.Moved {
@@ -111,7 +111,7 @@ func (t *transition) currentAddress(a spec.Address) spec.Address {
 // withCurrentAddresses returns the instance that an operation reports with its references updated, since blocks may
 // have been renamed while the operation ran.
 func (t *transition) withCurrentAddresses(found *Instance) *Instance {
-	if found == nil || t.Level < LevelLifecycle || t.Desired == nil {
+	if found == nil || t.Desired == nil {
 		return found
 	}
 	in := *found
@@ -215,9 +215,7 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 		}
 	}, func(h *Host) { rename(&h.Address) })
 	t.Volumes = rebuildMap(t.Volumes, func(v *Volume) string { rename(&v.Host); return string(v.Address) })
-	if t.Level >= LevelLifecycle {
-		t.Images = rebuildMap(t.Images, func(c *CachedImage) string { rename(&c.Host); return c.Key() })
-	}
+	t.Images = rebuildMap(t.Images, func(c *CachedImage) string { rename(&c.Host); return c.Key() })
 	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { rename(&b.Store.Host); return b.ID })
 	for id, trash := range t.Trash.All() {
 		if to, ok := names[trash.Host]; ok {
@@ -226,7 +224,7 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 			t.Trash = t.Trash.With(id, &fresh)
 		}
 	}
-	if t.Level >= LevelContent {
+	if t.Level >= levelContent {
 		t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string {
 			rename(&s.Host)
 			return string(s.Address)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestBackupsFollowTheRenameOfAShelvedGuest(t *testing.T) {
-	for level, want := range map[uint32]spec.Address{LevelRealSize: "instance.old", LevelDrift: "instance.new"} {
+	for level, want := range map[uint32]spec.Address{levelRealSize: "instance.old", levelDrift: "instance.new"} {
 		x := transition{State: State{Level: level}}
 		x.Shelved = x.Shelved.With("instance.old", &Shelved{Instance: Instance{Address: "instance.old", UUID: "u"}})
 		x.Backups = x.Backups.With("b", &Backup{ID: "b", Instance: "instance.old", UUID: "u"})

@@ -44,7 +44,7 @@ func NetworkNames(was, is *spec.Spec) map[spec.Address]spec.Address {
 // updatedNICs returns an instance's NICs with their networks renamed as in the new spec. A NIC for which the spec still
 // gives the old address keeps it, even if that is now a different network.
 func (t *transition) updatedNICs(have []NIC, want *spec.Instance) []NIC {
-	if t.Level < LevelContent || t.previousSpec == nil {
+	if t.Level < levelContent || t.previousSpec == nil {
 		return have
 	}
 	next := have

@@ -10,7 +10,7 @@ import (
 // with the record before, because guests and networks may have new addresses. The servers of API clients keep their
 // drives, as in Nova.
 func (t *transition) noteNetworkEdits(before State) {
-	if t.Level < LevelFailover || before.Desired == nil {
+	if t.Level < levelFailover || before.Desired == nil {
 		return
 	}
 	old, now := before.Desired.Index.Networks, t.Desired.Index.Networks

@@ -67,7 +67,7 @@ func (t *transition) prepareRewire(op *Operation) *Refusal {
 	if op.Build == nil || op.Build.Address != op.Instance {
 		return refuse(Invalid, "operation %s: a rewire needs the record of %s", op.ID, op.Instance)
 	}
-	return t.requireLevel(LevelAdoption)
+	return t.requireLevel(levelAdoption)
 }
 
 // noteStaleDrive sets Instance.StaleDrive after a rewire that has ended without its undo, and clears it after a success.
@@ -76,7 +76,7 @@ func (t *transition) noteStaleDrive(op *Operation, end Phase) {
 	isBlank := op.Action == PutBack && end != Done && !op.hasStep("files") &&
 		slices.ContainsFunc(op.Steps, func(step string) bool { return strings.HasPrefix(step, "blanking ") }) ||
 		op.Action == Rescue && end != Done && op.hasStep(StepRewriting) && !op.hasStep(StepRewritten)
-	if !isBlank && (op.Action != Rewire || len(op.Steps) == 0 || t.Level < LevelTeams) {
+	if !isBlank && (op.Action != Rewire || len(op.Steps) == 0 || t.Level < levelTeams) {
 		return
 	}
 	in, ok := t.Instances.Get(string(op.Instance))
@@ -120,7 +120,7 @@ func (t *transition) findTakenAddress(op *Operation, skip func(spec.Address) boo
 // so when op starts, so the address is checked again then.
 func (t *transition) awaitsRelease(op *Operation, a takenAddress) bool {
 	hasIt := func(n NIC) bool { return n.Network == a.network && n.HasIP(a.ip) }
-	return t.Level >= LevelDrift && slices.ContainsFunc(op.After, func(id string) bool {
+	return t.Level >= levelDrift && slices.ContainsFunc(op.After, func(id string) bool {
 		before, ok := t.Operations.Get(id)
 		return ok && before.Action == Rewire && before.Instance == a.owner && !before.Phase.Final() &&
 			!slices.ContainsFunc(before.Build.NICs, hasIt)

@@ -48,7 +48,7 @@ type Block struct {
 	Keypair       *spec.Keypair       `json:"keypair,omitempty"`
 	Group         *spec.ServerGroup   `json:"server_group,omitempty"`
 	SecurityGroup *spec.SecurityGroup `json:"security_group,omitempty"`
-	Network       *spec.Network       `json:"network,omitempty"` // needs LevelTeams
+	Network       *spec.Network       `json:"network,omitempty"`
 }
 
 // addTo appends the block to a spec.
@@ -111,7 +111,7 @@ func (st State) ObjectsOf(tenant, kind string) iter.Seq[*Object] {
 
 // OwnedByAPI reports whether a tenant's spec consists of objects rather than of a folder's revision.
 func (st State) OwnedByAPI(tenant string) bool {
-	if tenant == "" || st.Level < LevelClients {
+	if tenant == "" || st.Level < levelClients {
 		return false
 	}
 	head, ok := st.RevisionByNumber(st.Head(tenant))

@@ -15,13 +15,13 @@ const (
 )
 
 // AttrSnapshotProperty, followed by its name, is an image property that a client has asked for with a snapshot. It
-// overrides what the snapshot inherits, and needs LevelRealSize.
+// overrides what the snapshot inherits.
 const AttrSnapshotProperty = "snapshot_property:"
 
 // addAskedProperties gives a snapshot that is being recorded the properties of its object.
 func (t *transition) addAskedProperties(s *DiskSnapshot) {
 	o, ok := t.Objects.Get(string(s.Address))
-	if !ok || t.Level < LevelRealSize {
+	if !ok || t.Level < levelRealSize {
 		return
 	}
 	asked := map[string]string{}

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Reseal replaces secrets of objects, firmware and ConfigBlocks by the same texts under another key. It needs
-// LevelClients. A folder does that by an apply, which a stack that the API owns never has.
+// Reseal replaces secrets of objects, firmware and ConfigBlocks by the same texts under another key. A folder does that
+// by an apply, which a stack that the API owns never has.
 type Reseal struct {
 	Secrets []Resealed `json:"secrets"`
 }
@@ -50,7 +50,7 @@ func (st State) ObjectSecrets() iter.Seq[spec.Secret] {
 
 // reseal leaves the versions of the objects alone: their content is the same, so no plan and no edit becomes stale.
 func (t *transition) reseal(c *Reseal) *Refusal {
-	if refused := t.requireLevel(LevelClients); refused != nil {
+	if refused := t.requireLevel(levelClients); refused != nil {
 		return refused
 	}
 	secrets := map[string]spec.Secret{}

@@ -42,11 +42,9 @@ func (st State) RestorePut(id string) (Put, *Refusal) {
 			*a = ""
 		}
 	}
-	if st.Level >= LevelTeams {
-		in.NICs = slices.DeleteFunc(slices.Clone(in.NICs), func(n spec.NIC) bool { return isGone(n.Network) })
-		for i := range in.NICs {
-			st.dropLostIPs(&in.NICs[i])
-		}
+	in.NICs = slices.DeleteFunc(slices.Clone(in.NICs), func(n spec.NIC) bool { return isGone(n.Network) })
+	for i := range in.NICs {
+		st.dropLostIPs(&in.NICs[i])
 	}
 	in.State, in.Attach, in.Flavor, in.Image = spec.Running, nil, trash.Was.Flavor, trash.Was.Image
 	if boot := o.Block.Instance.BootVolume(); boot != "" {

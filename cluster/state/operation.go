@@ -21,8 +21,7 @@ const (
 	Cold             Kind = "cold"     // off at both ends
 	Evacuate         Kind = "evacuate" // the source is dead
 	RebuildElsewhere Kind = "rebuild"  // the source and its disks are lost; new disks are built from the image
-	// RestoreElsewhere is a migration whose source is dead, and whose disks come from Operation.Backup. It needs
-	// LevelIdentity.
+	// RestoreElsewhere is a migration whose source is dead, and whose disks come from Operation.Backup.
 	RestoreElsewhere Kind = "restore"
 )
 
@@ -125,17 +124,16 @@ type Operation struct {
 	// instance from its group, or join the members that have already moved.
 	Unit spec.Address `json:"unit,omitempty"`
 
-	// Named is set on a migration whose destination somebody has named, so that no other is tried. It needs
-	// LevelFailover.
+	// Named is set on a migration whose destination somebody has named, so that no other is tried.
 	Named bool `json:"named,omitempty"`
 
 	// CutsPower is set if a client of Nova's or EC2's API has asked for the operation. Such clients expect that a guest
 	// which doesn't shut down in time loses its power. A stop of the kind ForRestart also has it if its restart would
-	// cut the power. It needs LevelDefaults.
+	// cut the power. It needs levelDefaults.
 	CutsPower bool `json:"cuts_power,omitempty"`
 	// WasOn is set on a restart whose guest was shut down by a stop of the kind ForRestart, which is among its After.
 	// WhileOff is set on an operation that takes something from a guest after its shutdown, and so must not find it
-	// running. Both need LevelDefaults.
+	// running. Both need levelDefaults.
 	WasOn    bool `json:"was_on,omitempty"`
 	WhileOff bool `json:"while_off,omitempty"`
 
@@ -154,31 +152,30 @@ type Operation struct {
 	// Keep is how long a cold migration between local pools keeps the source files. Zero deletes them at once.
 	Keep time.Duration `json:"keep,omitempty"`
 	// KeepsSource makes a cold migration wait to be confirmed; see KeptSource. Reverts is set on the cold migration or
-	// evacuation that returns there. Its Size is zero, because the room is held already. Both need LevelTeams.
+	// evacuation that returns there. Its Size is zero, because the room is held already.
 	KeepsSource bool `json:"keeps_source,omitempty"`
 	Reverts     bool `json:"reverts,omitempty"`
-	// FromReplica makes an unshelve read Shelved.Replica. It needs LevelTeams.
+	// FromReplica makes an unshelve read Shelved.Replica.
 	FromReplica bool `json:"from_replica,omitempty"`
 	// OntoReplica is set on a migration to the host of the instance's Replica, whose files become its disks. A live or
 	// cold one sends the difference first, and a RestoreElsewhere takes them as they are. Size lacks those disks, whose
-	// room is held already. It needs LevelDrift.
+	// room is held already.
 	OntoReplica bool `json:"onto_replica,omitempty"`
 	// Compares makes a live or cold migration compare all of that replica with the disks first. Doubt is what a person
-	// has accepted with a failover; see State.StartableReplica. Both need LevelFailover.
+	// has accepted with a failover; see State.StartableReplica.
 	Compares bool   `json:"compares,omitempty"`
 	Doubt    string `json:"doubt,omitempty"`
 	// DataAt is the time of the replica on which a failover starts its guest. It is set when the operation starts.
 	DataAt time.Time `json:"data_at,omitzero"`
-	// Firmware names the FirmwareAside copy that a reboot gives its guest. It needs LevelRealSize.
+	// Firmware names the FirmwareAside copy that a reboot gives its guest.
 	Firmware string `json:"firmware,omitempty"`
-	// Recovery may be set for a Rebuild or a RestoreDomain. It needs LevelRealSize.
+	// Recovery may be set for a Rebuild or a RestoreDomain.
 	Recovery *Recovery `json:"recovery,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.
 	Setup *Setup `json:"setup,omitempty"`
 	// Key is the key of a DeliverKey, without Former.
 	Key *DeliveredKey `json:"key,omitempty"`
-	// Token is in the names of the logical volumes that a plain create makes. It is set when the operation starts, and
-	// needs LevelFailover.
+	// Token is in the names of the logical volumes that a plain create makes. It is set when the operation starts.
 	Token string `json:"token,omitempty"`
 	// Cargo is set when the operation starts.
 	Cargo []PoolReservation `json:"cargo,omitempty"`
@@ -190,20 +187,20 @@ type Operation struct {
 	Backup *BackupJob `json:"backup,omitempty"`
 	// Volume is the resulting volume of a volume action.
 	Volume *Volume `json:"volume,omitempty"`
-	// ReadOnly is set if an Attach keeps the guest from writing to the volume. It needs LevelTeams.
+	// ReadOnly is set if an Attach keeps the guest from writing to the volume.
 	ReadOnly bool `json:"read_only,omitempty"`
-	// Buses has the Attached.Bus that an Attach or a Redefine gives to volumes, by their UUIDs. It needs LevelDrift.
+	// Buses has the Attached.Bus that an Attach or a Redefine gives to volumes, by their UUIDs.
 	Buses map[string]string `json:"buses,omitempty"`
 	// Trash is the id of the trash entry whose root disk a revert of a rebuild restores.
 	Trash string `json:"trash,omitempty"`
-	// Swaps, if set, are all the disks that such a revert brings back instead. They need LevelIdentity.
+	// Swaps, if set, are all the disks that such a revert brings back instead.
 	Swaps []Swap `json:"swaps,omitempty"`
-	// Decision says how To was chosen. It needs LevelMaintenance, and goes to State.Placements when the operation ends.
+	// Decision says how To was chosen. It goes to State.Placements when the operation ends.
 	Decision *Decision `json:"decision,omitempty"`
-	// Overrules is set if a drain needs the operation although a tenant's block speaks against it. It needs LevelTeams.
+	// Overrules is set if a drain needs the operation although a tenant's block speaks against it.
 	Overrules bool `json:"overrules,omitempty"`
 	// Assignment is the hardware that the instance holds after a create, migration or resize. KeptAssignment replaces
-	// Kept.Assignment after a migration. Both need LevelTeams.
+	// Kept.Assignment after a migration.
 	Assignment     *hardware.Assignment `json:"assignment,omitempty"`
 	KeptAssignment *hardware.Assignment `json:"kept_assignment,omitempty"`
 
@@ -218,11 +215,10 @@ type Operation struct {
 	Approved time.Time      `json:"approved,omitzero"`
 	Started  time.Time      `json:"started,omitzero"`
 	Ended    time.Time      `json:"ended,omitzero"`
-	// Wanted is the instance's Desired.Wanted at the start of a rebuild or resize whose guest is watched. It needs
-	// LevelRealSize.
+	// Wanted is the instance's Desired.Wanted at the start of a rebuild or resize whose guest is watched.
 	Wanted Fingerprint `json:"wanted,omitempty"`
 	// CancelReason is set if a user cancelled the operation after it had begun. It then ends as revoked, unless it is
-	// past its point of no return. It needs LevelRealSize.
+	// past its point of no return.
 	CancelReason string `json:"cancel_reason,omitempty"`
 }
 

@@ -21,7 +21,7 @@ type Outdate struct {
 	// the archive of the move is restored a second time.
 	GoesOn bool   `json:"goes_on,omitempty"`
 	By     string `json:"by,omitempty"`
-	// Hold holds every stack, and NewServers is Restoration.NewServers. They need LevelDrift.
+	// Hold holds every stack, and NewServers is Restoration.NewServers.
 	Hold       bool `json:"hold,omitempty"`
 	NewServers bool `json:"new_servers,omitempty"`
 	// Stops has, by UUID, the recorded stops of the record that is replaced, and Lifted the guests whose archived stops
@@ -34,9 +34,6 @@ type Outdate struct {
 const OutcomeUnknown = "see what became of it with `novaplan takeover`"
 
 func (t *transition) outdate(c *Outdate) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	if c.Why == "" {
 		return refuse(Invalid, "a record becomes outdated for no reason")
 	}
@@ -48,7 +45,7 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 		t.doubtTrash()
 		t.abandonAsks(c.Why)
 	}
-	if c.Hold && t.Level >= LevelDrift {
+	if c.Hold && t.Level >= levelDrift {
 		t.holdStacks(c)
 		t.carryStops(c)
 	}

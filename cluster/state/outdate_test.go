@@ -10,7 +10,7 @@ import (
 // TestOutdate: an instance that was being created is frozen and keeps its host and addresses, because it may exist.
 // Other running operations end, and every host is marked unread.
 func TestOutdate(t *testing.T) {
-	m := machineAtLevelServed(t, 2, 2)
+	m := machineWithSpec(t, fleet(2, 2))
 	m.mustRefuse(Invalid, Command{Outdate: &Outdate{}})
 	first, second := createOp("9-1", web0, h0), createOp("9-2", web1, h1)
 	m.approve(fleet(2, 2), first, second)
@@ -54,7 +54,7 @@ func TestOutdate(t *testing.T) {
 
 // TestGoneFromAnIncompleteRecord: a host can be declared gone even if the record doesn't know it.
 func TestGoneFromAnIncompleteRecord(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	m.must(Command{Outdate: &Outdate{Why: "old", Incomplete: true}})
 	m.must(Command{Survey: &Survey{Gone: []spec.Address{"host.lost"}, By: "ops"}})
 	if h, ok := m.st.Hosts.Get("host.lost"); !ok || h.Unread {
@@ -64,7 +64,7 @@ func TestGoneFromAnIncompleteRecord(t *testing.T) {
 
 // TestSurveyOfManyHosts expects a single event, because one per host would flood the history.
 func TestSurveyOfManyHosts(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	var hosts []spec.Address
 	for i := range 50 {
 		hosts = append(hosts, spec.Address(fmt.Sprintf("host.k%d", i)))
@@ -79,7 +79,7 @@ func TestSurveyOfManyHosts(t *testing.T) {
 
 // TestOutdateOfAMove: running operations continue, but their hosts must be observed again.
 func TestOutdateOfAMove(t *testing.T) {
-	m := machineAtLevelServed(t, 2, 1)
+	m := machineWithSpec(t, fleet(2, 1))
 	m.approve(fleet(2, 1), createOp("9-1", web0, h0))
 	m.must(start("9-1"))
 	m.must(Command{Outdate: &Outdate{Why: "moved", GoesOn: true, Incomplete: true}})
@@ -94,7 +94,7 @@ func TestOutdateOfAMove(t *testing.T) {
 
 // TestOnlyAbandonedCreatesAreDropped: thawing keeps an instance that a takeover found, whenever it was created.
 func TestOnlyAbandonedCreatesAreDropped(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 1)
+	m := machineWithSpec(t, fleet(1, 1))
 	m.must(Command{
 		Restore: &RecordFound{
 			Instances: []Instance{{Address: web0, UUID: "u", Host: h0, Phase: Frozen, Why: "it may be elsewhere"}},
@@ -114,7 +114,7 @@ func TestHostsOfAnIncompleteRecord(t *testing.T) {
 		"survey":    {Survey: &Survey{Unread: []spec.Address{"host.new"}}},
 	} {
 		for _, incomplete := range []bool{true, false} {
-			m := machineAtLevelServed(t, 1, 0)
+			m := machineWithSpec(t, fleet(1, 0))
 			m.must(Command{Outdate: &Outdate{Why: "old", Incomplete: incomplete}})
 			m.must(c)
 			if h, _ := m.st.Hosts.Get("host.new"); h.Outdated != incomplete || incomplete && !h.Unread {
@@ -132,7 +132,7 @@ func TestHostsOfAnIncompleteRecord(t *testing.T) {
 // TestRestoreOfALaterLife: a later incarnation replaces the recorded one, which ended unobserved. An earlier one
 // doesn't.
 func TestRestoreOfALaterLife(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 1)
+	m := machineWithSpec(t, fleet(1, 1))
 	life := func(uuid string, incarnation uint32, generation uint64) Command {
 		return Command{
 			Restore: &RecordFound{

@@ -17,7 +17,7 @@ import (
 const (
 	KindService   = "api_service"   // a disabled host
 	KindAggregate = "api_aggregate" // named by Object.Name
-	KindQuota     = "api_quota"     // of the stack that Object.Name names; spec.AllTenants needs LevelTeams
+	KindQuota     = "api_quota"     // of the stack that Object.Name names, or of spec.AllTenants
 )
 
 // Override is a setting that an admin has made outside the host stack's folder.
@@ -147,10 +147,10 @@ func (st State) Quotas() []spec.Quota {
 
 // HasQuotas reports whether any stack has a quota in force.
 func (st State) HasQuotas() bool {
-	return len(st.Quotas()) > 0 || st.Level >= LevelTeams && len(st.Tenants()) > 0
+	return len(st.Quotas()) > 0 || st.Level >= levelTeams && len(st.Tenants()) > 0
 }
 
-// QuotaOf returns the quota in force for the stack with that name, or nil. From LevelTeams on every tenant has one.
+// QuotaOf returns the quota in force for the stack with that name, or nil. From levelTeams on every tenant has one.
 func (st State) QuotaOf(stack string) *spec.Quota {
 	whole := st.Whole()
 	q := whole.QuotaOf(stack)
@@ -158,7 +158,7 @@ func (st State) QuotaOf(stack string) *spec.Quota {
 		q = st.ownClientLimits(stack)
 	}
 	switch {
-	case st.Level >= LevelTeams && stack != "" && stack != cmp.Or(whole.Stack, spec.DefaultStack):
+	case st.Level >= levelTeams && stack != "" && stack != cmp.Or(whole.Stack, spec.DefaultStack):
 		q = q.Over(whole.QuotaOf(spec.AllTenants)).Over(st.ownClientLimits(spec.AllTenants)).WithDefaults()
 	case q == nil:
 		return nil
@@ -210,7 +210,7 @@ func (t *transition) override(c *PutObjects) *Refusal {
 }
 
 func (t *transition) checkOverride(p Put) *Refusal {
-	isBad := func(n int64) bool { return n < 0 && (n != spec.Unlimited || t.Level < LevelTeams) }
+	isBad := func(n int64) bool { return n < 0 && (n != spec.Unlimited || t.Level < levelTeams) }
 	kind := p.Address.Kind()
 	if !slices.Contains([]string{KindService, KindAggregate, KindQuota}, kind) || p.Override == nil ||
 		p.Block != (Block{}) || p.Task != "" || kind == KindService && len(p.Override.Hosts) != 1 ||

@@ -14,7 +14,7 @@ func machineWithOverrides(t *testing.T, s *spec.Spec) *machine {
 		s.Hosts[i].URI = "sim://" + s.Hosts[i].Name
 	}
 	m := machineWithSpec(t, s)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelClients}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelClients}})
 	return m
 }
 

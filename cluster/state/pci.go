@@ -2,7 +2,7 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// NotePCI sets Instance.PCI. It needs LevelRealSize, and adds no event.
+// NotePCI sets Instance.PCI. It adds no event.
 type NotePCI struct {
 	Instance  spec.Address      `json:"instance"`
 	UUID      string            `json:"uuid"`
@@ -12,7 +12,7 @@ type NotePCI struct {
 }
 
 func (t *transition) notePCI(c *NotePCI) *Refusal {
-	if refused := t.requireLevel(LevelRealSize); refused != nil {
+	if refused := t.requireLevel(levelRealSize); refused != nil {
 		return refused
 	}
 	if old, ok := t.Instances.Get(string(c.Instance)); ok && old.UUID == c.UUID && (old.PCI == nil || !c.IfUnknown) {

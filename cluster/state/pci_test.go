@@ -3,7 +3,7 @@ package state
 import "testing"
 
 func TestNotePCI(t *testing.T) {
-	st := State{Level: LevelRealSize}
+	st := State{Level: levelRealSize}
 	st.Instances = st.Instances.With("instance.a", &Instance{Address: "instance.a", UUID: "u"})
 	for n, c := range []struct {
 		uuid, address, want string

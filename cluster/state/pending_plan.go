@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// MaxPendingPlans bounds the number of pending plans below LevelTeams. Each stack has at most one.
+// MaxPendingPlans bounds the number of pending plans below levelTeams. Each stack has at most one.
 const MaxPendingPlans = 100
 
 // PendingPlan is a spec that waits for approval because its changes exceed the auto-apply settings. Its operations are
@@ -38,12 +38,9 @@ type DropPlan struct {
 }
 
 func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	plan := c.Plan
-	if plan.Manifest.Tenant && t.Level < LevelStacks {
-		return t.requireLevel(LevelStacks)
+	if plan.Manifest.Tenant && t.Level < levelStacks {
+		return t.requireLevel(levelStacks)
 	}
 	switch _, taken := t.Plans.Get(plan.ID); {
 	case plan.ID == "" || len(plan.Manifest.Chunks) == 0:
@@ -55,7 +52,7 @@ func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
 		return refused
 	}
 	t.supersedePlans(plan.Manifest.Stack, "plan "+plan.ID)
-	if t.Plans.Len() >= MaxPendingPlans && t.Level < LevelTeams {
+	if t.Plans.Len() >= MaxPendingPlans && t.Level < levelTeams {
 		return refuse(LimitReached, "%d plans wait for approval", t.Plans.Len())
 	}
 	plan.At, plan.Manifest.Number = t.Time, 0
@@ -66,9 +63,6 @@ func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
 }
 
 func (t *transition) dropPlan(c *DropPlan) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	plan, ok := t.Plans.Get(c.ID)
 	if !ok {
 		return refuse(Unknown, "no plan %s waits", c.ID)
@@ -100,9 +94,6 @@ func (t *transition) supersedePlans(stack, by string) {
 func (t *transition) consumePendingPlan(c *Approve) *Refusal {
 	if c.Plan == "" {
 		return nil
-	}
-	if refused := t.requireServed(); refused != nil {
-		return refused
 	}
 	if p, ok := t.Plans.Get(c.Plan); !ok || p.Manifest.TenantName() != c.TenantName() {
 		return refuse(Stale, "plan %s doesn't wait any more: a newer one took its place", c.Plan)

@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Placement says how an instance came to its host. It outlives the operation, and needs LevelMaintenance.
+// Placement says how an instance came to its host. It outlives the operation.
 type Placement struct {
 	At       time.Time    `json:"at"` // when the instance arrived
 	Action   Action       `json:"action"`
@@ -49,7 +49,7 @@ type WeightPart struct {
 
 // recordPlacement remembers an operation that has brought its instance to a host.
 func (t *transition) recordPlacement(op *Operation) {
-	if t.Level < LevelMaintenance || !op.Brings() && op.Action != Migrate {
+	if t.Level < levelMaintenance || !op.Brings() && op.Action != Migrate {
 		return
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {

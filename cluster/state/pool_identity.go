@@ -10,7 +10,7 @@ import (
 )
 
 // PoolIdentity tells the file system of a shared directory from any other, by a marker file in it. No program can give
-// a copy of that file the original's ctime. It needs LevelFailover.
+// a copy of that file the original's ctime.
 type PoolIdentity struct {
 	Path       string `json:"path"`
 	Generation int    `json:"generation,omitempty"` // of the pool's block
@@ -56,7 +56,7 @@ func (st State) IdentityOf(s *spec.Spec, dir string) *PoolIdentity {
 }
 
 func (t *transition) notePoolIdentity(c *NotePoolIdentity) *Refusal {
-	if refused := t.requireLevel(LevelFailover); refused != nil {
+	if refused := t.requireLevel(levelFailover); refused != nil {
 		return refused
 	}
 	id := c.Identity

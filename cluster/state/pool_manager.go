@@ -6,7 +6,7 @@ import (
 )
 
 // PoolManager is the one host that may change a shared pool whose type doesn't arbitrate between hosts, as oVirt's
-// storage pool manager is. It needs LevelTeams.
+// storage pool manager is.
 type PoolManager struct {
 	Host    spec.Address `json:"host"`
 	Machine string       `json:"machine"` // the host's UUID
@@ -52,7 +52,7 @@ func AdviseLeftManager(host spec.Address) string {
 }
 
 func (t *transition) changePool(c *ChangePool) *Refusal {
-	if refused := t.requireLevel(LevelTeams); refused != nil {
+	if refused := t.requireLevel(levelTeams); refused != nil {
 		return refused
 	}
 	m := t.ManagerOf(c.Path)

@@ -24,7 +24,7 @@ func TestRandomCommandsKeepThePromises(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		m := machineWithSpec(t, randomFleet(r))
 		if rapid.Bool().Draw(r, "newest level") {
-			m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+			m.must(Command{RaiseLevel: &RaiseLevel{Level: levelRealSize}})
 		}
 		for range rapid.IntRange(5, 150).Draw(r, "commands") {
 			m.now = m.now.Add(time.Duration(rapid.IntRange(0, 3600).Draw(r, "seconds")) * time.Second)

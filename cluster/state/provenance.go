@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Provenance says where the files of a spec came from. The record keeps it from LevelRealSize on.
+// Provenance says where the files of a spec came from.
 type Provenance struct {
 	Commit    string    `json:"commit,omitempty"` // like Revision.Commit
 	Subject   string    `json:"subject,omitempty"`
@@ -23,7 +23,7 @@ type Provenance struct {
 	Older     bool   `json:"older,omitempty"`     // a later commit was in force
 	Rewritten bool   `json:"rewritten,omitempty"` // the branch had lost the commit that was last taken from it
 	// Variables has a line for each variable whose value came from outside the files: its name, a tab, and where it was
-	// given. It never has a value. It needs LevelDrift, and is kept only in Revision.Provenance.
+	// given. It never has a value. It is kept only in Revision.Provenance.
 	Variables string `json:"variables,omitempty"`
 }
 
@@ -43,12 +43,12 @@ type NoteCommit struct {
 	Base   uint64      `json:"base"` // the revision in force
 	Latest *Provenance `json:"latest,omitempty"`
 	Tip    *Tip        `json:"tip,omitempty"`
-	// Variables replaces those of the revision's provenance, unless it is nil. It needs LevelDrift.
+	// Variables replaces those of the revision's provenance, unless it is nil.
 	Variables *string `json:"variables,omitempty"`
 }
 
 func (t *transition) noteCommit(c *NoteCommit) *Refusal {
-	if refused := t.requireLevel(LevelRealSize); refused != nil {
+	if refused := t.requireLevel(levelRealSize); refused != nil {
 		return refused
 	}
 	head, ok := t.RevisionByNumber(t.Head(c.Tenant))
@@ -58,7 +58,7 @@ func (t *transition) noteCommit(c *NoteCommit) *Refusal {
 	next := *head
 	next.Latest, next.Tip = cmp.Or(c.Latest, head.Latest), cmp.Or(c.Tip, head.Tip)
 	if c.Variables != nil {
-		if refused := t.requireLevel(LevelDrift); refused != nil {
+		if refused := t.requireLevel(levelDrift); refused != nil {
 			return refused
 		}
 		next.Provenance = new(head.Provenance.OrNone())

@@ -217,7 +217,7 @@ func (st State) countUnprunedBackups(u QuotaUsage, prefix string) {
 			continue
 		}
 		n := g.count
-		if st.Level >= LevelDrift {
+		if st.Level >= levelDrift {
 			n = g.short
 		}
 		u.add(g.newest.Instance, spec.QuotaSnapshots, int64(n))

@@ -16,7 +16,7 @@ const (
 // made or are in the trash count too, because the record keeps their user data.
 func (t *transition) checkObjectBytes(c *PutObjects, before State) *Refusal {
 	limit, limited := t.QuotaOf(c.Stack).Limit(spec.QuotaSpecSize)
-	if !limited || t.Level < LevelTeams {
+	if !limited || t.Level < levelTeams {
 		return nil
 	}
 	growth, total := 0, 0

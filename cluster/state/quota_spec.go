@@ -72,7 +72,7 @@ func (st State) ChunkSweep() []Command {
 			loose += len(chunk.Data)
 		}
 	}
-	if loose <= maxLooseBytes || st.Level < LevelTeams {
+	if loose <= maxLooseBytes {
 		return nil
 	}
 	return []Command{{PutChunk: &PutChunk{Sweep: true}}}

@@ -12,7 +12,7 @@ import (
 func machineWithQuota(t *testing.T, limits map[spec.Resource]int64) *machine {
 	base := fleet(2, 0)
 	m := machineWithSpec(t, base)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 	base.Quotas = []spec.Quota{{Stack: spec.AllTenants, Limits: limits}}
 	base.Pools = []spec.Pool{{Address: "pool.p", Path: "/p"}, {Address: "pool.q", Path: "/q"}}
 	m.approve(base)

@@ -14,7 +14,7 @@ import (
 // Lenient is the kind of a CheckReady that ends as done even if its guest doesn't get ready.
 const Lenient Kind = "lenient"
 
-// The steps that an operation commits about the readiness of its guest. They need LevelRealSize.
+// The steps that an operation commits about the readiness of its guest.
 const (
 	StepNotReady   = "not ready: "  // is followed by what the guest lacked
 	StepSuperseded = "superseded"   // the wait was given up, because another rebuild follows
@@ -164,7 +164,7 @@ func (o *Operation) Renews() string {
 
 // wantedBy returns Operation.Wanted for an operation that starts.
 func (t *transition) wantedBy(op *Operation) Fingerprint {
-	if t.Level < LevelRealSize || op.Action != Rebuild && op.Action != Resize || !t.Desired.WatchOf(op.Instance).IsSet() {
+	if t.Level < levelRealSize || op.Action != Rebuild && op.Action != Resize || !t.Desired.WatchOf(op.Instance).IsSet() {
 		return 0
 	}
 	return t.Desired.Wanted(op.Instance)
@@ -204,7 +204,7 @@ const ReasonRoll = "roll"
 func (t *transition) recordSetback(op *Operation, isReverted bool) {
 	lack, isUnready := op.Lack()
 	in, ok := t.Instances.Get(string(op.Instance))
-	if !isUnready || !ok || t.Level < LevelRealSize {
+	if !isUnready || !ok || t.Level < levelRealSize {
 		return
 	}
 	s := Setback{Action: op.Action, Reverted: isReverted}

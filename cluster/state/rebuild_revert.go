@@ -41,7 +41,7 @@ func (trash *Trash) Replaced() bool {
 
 // makeRootRestorable stores the old instance in the trash entry of a replaced root disk. A revert needs its image.
 func (t *transition) makeRootRestorable(op *Operation, in *Instance) {
-	if t.Level < LevelContent || in == nil ||
+	if t.Level < levelContent || in == nil ||
 		op.Action != Rebuild && op.Kind != Rebuilt && !t.leavesRevertibleDisks(op) {
 		return
 	}
@@ -82,7 +82,7 @@ func (t *transition) prepareRebuildRevert(op *Operation) *Refusal {
 	if len(op.Swaps) > 0 {
 		return t.prepareSwaps(op)
 	}
-	if refused := t.requireLevel(LevelContent); refused != nil {
+	if refused := t.requireLevel(levelContent); refused != nil {
 		return refused
 	}
 	trash, refused := t.findReplacedRoot(op)
@@ -157,7 +157,7 @@ func (t *transition) recordRebuildRevert(op *Operation) {
 
 // clearTakenBack forgets a reverted rebuild once the instance has been rebuilt again.
 func (t *transition) clearTakenBack(op *Operation) {
-	if op.Kind == FromBackup && t.Level >= LevelRealSize {
+	if op.Kind == FromBackup && t.Level >= levelRealSize {
 		return
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TakenBack != nil {

@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// Receiver is what a receiver of notifications has been told, so that the next leader goes on from there. It needs
-// LevelTeams.
+// Receiver is what a receiver of notifications has been told, so that the next leader goes on from there.
 type Receiver struct {
 	Version uint64   `json:"version"`        // the index of the entry that wrote it
 	Event   uint64   `json:"event"`          // the number of the last event that needs no more telling
@@ -26,7 +25,7 @@ type NoteDelivery struct {
 }
 
 func (t *transition) noteDelivery(c *NoteDelivery) *Refusal {
-	if refused := t.requireLevel(LevelTeams); refused != nil {
+	if refused := t.requireLevel(levelTeams); refused != nil {
 		return refused
 	}
 	was, known := t.Receivers.Get(c.Receiver)
@@ -65,9 +64,9 @@ const (
 	OutcomeFailed       EventOutcome = "failed"
 	OutcomeBackupFailed EventOutcome = "backup failed"
 	OutcomeEvacuated    EventOutcome = "evacuated" // also by a rebuild or a restore
-	// OutcomeRestarted means that a guest which was found off or paused runs again. It needs LevelRealSize.
+	// OutcomeRestarted means that a guest which was found off or paused runs again.
 	OutcomeRestarted EventOutcome = "restarted"
-	// OutcomeRebooted marks no operation, but a host that has rebooted while it was in service. It needs LevelFailover.
+	// OutcomeRebooted marks no operation, but a host that has rebooted while it was in service.
 	OutcomeRebooted EventOutcome = "rebooted"
 )
 

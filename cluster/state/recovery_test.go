@@ -55,7 +55,7 @@ func (m *machine) beginLeavingPool() *Instance {
 
 func machineLeavingPool(t *testing.T) (m *machine, built *Instance) {
 	m = machineWithSpec(t, fleet(2, 1))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelRealSize}})
 	m.runBuild(createOp("1", web0, h0))
 	return m, m.beginLeavingPool()
 }
@@ -88,7 +88,7 @@ func TestAFencedRecoveryLeavesItsDiskInTheNewPool(t *testing.T) {
 // exerciseRecovery cancels and resolves migrations, gives up a pool and a host, and shuts the site down.
 func exerciseRecovery(t *testing.T) *machine {
 	m := machineWithSpec(t, fleet(3, 2))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 	m.runBuild(createOp("1", web0, h0))
 	m.runBuild(createOp("2", web1, h2))
 	m.take(nil, migrateOp("3", web0, h0, h1))
@@ -97,7 +97,7 @@ func exerciseRecovery(t *testing.T) *machine {
 	for _, c := range []Command{cancel, m.resolution(web0, true), m.siteChange(SiteStopping)} {
 		m.mustRefuse(NotReady, c)
 	}
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelRealSize}})
 	m.must(cancel)
 	m.must(finish("3", CancelledByHand))
 	m.wantPhase("3", Revoked)

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Replica is the copy of a guest's local disks on another host, and the work on it. It needs LevelDrift.
+// Replica is the copy of a guest's local disks on another host, and the work on it.
 type Replica struct {
 	UUID     string       `json:"uuid"` // of the instance
 	Instance spec.Address `json:"instance"`
@@ -48,8 +48,6 @@ type ReplicaDisk struct {
 	// Fingerprint changes with any write to Layer, or to Base if there is no Layer. It is "" if it isn't known.
 	// After an undo that couldn't read the file, it lists all that the file may have, separated by spaces.
 	Fingerprint string `json:"fingerprint,omitempty"`
-
-	// These need LevelFailover.
 
 	// Doubt says in a clause why the files may not be what the guest's disk was. They stay as they are until a full copy
 	// replaces them, and only a person can start the guest on them.

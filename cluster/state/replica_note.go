@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// NoteReplicas records the results of rounds. Only an Event adds to the history. It needs LevelDrift.
+// NoteReplicas records the results of rounds. Only an Event adds to the history.
 type NoteReplicas struct {
 	Epoch uint64        `json:"epoch"`
 	Notes []ReplicaNote `json:"notes"`
@@ -33,7 +33,7 @@ type ReplicaNote struct {
 }
 
 func (t *transition) noteReplicas(c *NoteReplicas) *Refusal {
-	if refused := t.requireLevel(LevelDrift); refused != nil {
+	if refused := t.requireLevel(levelDrift); refused != nil {
 		return refused
 	}
 	if c.Epoch != t.entry.Term {

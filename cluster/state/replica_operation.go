@@ -31,7 +31,7 @@ func (t *transition) checkReplicaUse(op *Operation) *Refusal {
 		return refuse(Invalid, "operation %s: the disks of %s come from its replica, and from nothing else",
 			op.ID, op.Instance)
 	}
-	return t.requireLevel(LevelDrift)
+	return t.requireLevel(levelDrift)
 }
 
 // checkReplica checks that the replica which a migration counts on is still at its destination.

@@ -27,7 +27,7 @@ func newReplicaMachine(t *testing.T) replicaMachine {
 	s := fleet(3, 1)
 	s.Instances[0].Replica, s.Instances[0].TrashRetention = &spec.Replica{Interval: time.Minute}, time.Hour
 	m := replicaMachine{machineWithSpec(t, fleet(3, 0)), s}
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDrift}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDrift}})
 	m.inventory(h1, 4, 4096, 2048)
 	m.inventory(h2, 4, 4096, 2048)
 	create := createOp("", web0, h0)
@@ -496,8 +496,5 @@ func TestReplicasNeedTheirLevel(t *testing.T) {
 	onto.OntoReplica = true
 	for _, op := range []Operation{onto, actionOp("1", PlaceReplica, web0)} {
 		m.mustRefuse(NotReady, m.approval(nil, op))
-		if level := LevelOf(fleet(2, 1), []Operation{op}); level != LevelDrift {
-			t.Errorf("%s needs level %d", op.Action, level)
-		}
 	}
 }

@@ -84,7 +84,7 @@ func (t *transition) trashLeftovers(all []ReplicaLeftovers) {
 	for _, left := range all {
 		if in, ok := t.Instances.Get(string(left.Instance)); ok && in.UUID == left.UUID && t.ReplicaOf(in) == nil {
 			t.trashReplicaFiles(in, &Replica{Spent: left.Files}, t.lostReplicaRetention(in))
-			t.holdReplicaFiles(in, func(*Trash) bool { return t.Level >= LevelFailover })
+			t.holdReplicaFiles(in, func(*Trash) bool { return t.Level >= levelFailover })
 		}
 	}
 }

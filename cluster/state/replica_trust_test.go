@@ -11,7 +11,7 @@ import (
 // exerciseFailover fails over onto a replica in doubt. Only an operation that states all of the doubt may do that.
 func exerciseFailover(t *testing.T) *machine {
 	m := newReplicaMachine(t)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelFailover}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelFailover}})
 	m.setMode(0, spec.ModeFenced)
 	doubted := m.round("")
 	doubted.Copy.Disks[0].Doubt, doubted.Copy.Disks[0].Compared = "it was touched", m.now

@@ -7,7 +7,7 @@ import (
 
 // Limits on remembered requests.
 const (
-	maxRequests  = 1000           // of each stack and class of Routine, from LevelTeams on
+	maxRequests  = 1000           // of each stack and class of Routine
 	keepRequests = 24 * time.Hour // of replicated time
 )
 
@@ -72,11 +72,11 @@ func (st State) CausedBy(r *Request) (ids []string) {
 
 // findOriginalRequest returns the request that an approval repeats, or nil if the approval is new.
 func (t *transition) findOriginalRequest(c *Approve) (*Request, *Refusal) {
-	if t.Level < LevelServed || c.Request == "" {
+	if c.Request == "" {
 		return nil, nil
 	}
 	first, ok := t.RequestByID(c.Request)
-	if t.Level >= LevelTeams {
+	if t.Level >= levelTeams {
 		first, ok = t.RequestOf(c.TenantName(), c.Request)
 	}
 	if !ok {
@@ -91,7 +91,7 @@ func (t *transition) findOriginalRequest(c *Approve) (*Request, *Refusal) {
 
 // rememberRequest records that an approval took effect and drops the oldest requests.
 func (t *transition) rememberRequest(c *Approve, routine Routine) {
-	if t.Level < LevelServed || c.Request == "" {
+	if c.Request == "" {
 		return
 	}
 	t.setRequest(&Request{
@@ -99,7 +99,7 @@ func (t *transition) rememberRequest(c *Approve, routine Routine) {
 		Tenant: c.TenantName(), Routine: routine,
 	})
 	competes := func(r *Request) bool {
-		return t.Level < LevelTeams || r.Tenant == c.TenantName() && r.Routine == routine
+		return t.Level < levelTeams || r.Tenant == c.TenantName() && r.Routine == routine
 	}
 	excess := -maxRequests
 	for _, r := range t.Requests.All() {

@@ -16,10 +16,9 @@ type Kept struct {
 	Spare  Size         `json:"spare,omitzero"`
 	Disks  []Disk       `json:"disks"`
 	At     time.Time    `json:"at"` // when the resize was done
-	// Assignment stays held for a revert. It needs LevelTeams.
+	// Assignment stays held for a revert.
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`
-	// Source is set if a cold migration waits instead of a resize. Disks and Assignment are then empty. It needs
-	// LevelTeams.
+	// Source is set if a cold migration waits instead of a resize. Disks and Assignment are then empty.
 	Source *KeptSource `json:"source,omitempty"`
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // Resolve records which copy of a guest an operator keeps. It ends the instance's operations, moves the other files to
-// the trash, and leaves the instance frozen until its domains match the record. The command needs LevelRealSize.
+// the trash, and leaves the instance frozen until its domains match the record.
 type Resolve struct {
 	// Generation and Operation are the instance's generation and running operation when its copies were read.
 	Generation uint64 `json:"generation"`
@@ -51,7 +51,7 @@ const resolvePrefix = "resolve-"
 func (trash *Trash) IsFromResolve() bool { return strings.HasPrefix(trash.Operation, resolvePrefix) }
 
 func (t *transition) resolve(c *Resolve) *Refusal {
-	if refused := t.requireLevel(LevelRealSize); refused != nil {
+	if refused := t.requireLevel(levelRealSize); refused != nil {
 		return refused
 	}
 	address := c.Kept.Address

@@ -16,9 +16,9 @@ func TestResolveEndsTheOperationAndTrashesTheRest(t *testing.T) {
 	kept, other := *old, HostedDisk{h1, old.Pool, Disk{Role: "root", Path: "/other"}}
 	kept.Generation, kept.Disks = old.Generation+2, []Disk{{Role: "root", Path: "/kept"}}
 	c := &Resolve{Generation: old.Generation, Kept: kept, Litter: []HostedDisk{other, kept.Hosted(kept.Disks[0])}}
-	m.st.Level = LevelTeams
+	m.st.Level = levelTeams
 	m.mustRefuse(NotReady, Command{Resolve: c})
-	m.st.Level = LevelRealSize
+	m.st.Level = levelRealSize
 	m.mustRefuse(WrongPhase, Command{Resolve: c}) // It doesn't know of the operation.
 	c.Operation = "2"
 	m.must(Command{Resolve: c})

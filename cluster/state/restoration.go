@@ -9,7 +9,7 @@ import (
 )
 
 // Restoration lists the stacks whose specs come from an archive or an old copy of the record, and may be out of date.
-// Nothing unattended acts on such a stack. It exists while a stack is held, and needs LevelDrift.
+// Nothing unattended acts on such a stack. It exists while a stack is held.
 type Restoration struct {
 	AsOf time.Time `json:"as_of"` // the time of the record that was restored
 	Held []string  `json:"held"`  // sorted tenant names; "" is the host stack
@@ -51,7 +51,7 @@ type ResumeStacks struct {
 }
 
 func (t *transition) resumeStacks(c *ResumeStacks) *Refusal {
-	if refused := t.requireLevel(LevelDrift); refused != nil {
+	if refused := t.requireLevel(levelDrift); refused != nil {
 		return refused
 	}
 	for _, tenant := range c.Tenants {

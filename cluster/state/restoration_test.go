@@ -6,9 +6,9 @@ import (
 )
 
 func TestRestorationHoldsUntilItIsEnded(t *testing.T) {
-	m := machineAtLevelServed(t, 2, 2)
+	m := machineWithSpec(t, fleet(2, 2))
 	m.mustRefuse(NotReady, Command{ResumeStacks: &ResumeStacks{Tenants: []string{""}}})
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDrift}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDrift}})
 	head, _ := m.st.RevisionByNumber(m.st.Revision)
 	m.must(Command{SubmitPlan: &SubmitPlan{Plan: PendingPlan{ID: "old", Manifest: *head}}})
 	m.must(Command{SetRoll: &SetRoll{Roll: &Roll{}}})

@@ -10,7 +10,7 @@ import (
 // describeRollback says how far a restore has taken a dead host's guest back, and how to get its newer disks.
 // It returns "" for other evacuations.
 func (t *transition) describeRollback(op *Operation) string {
-	if t.Level < LevelRealSize || op.Kind != RestoreElsewhere || op.Backup == nil && !op.OntoReplica {
+	if t.Level < levelRealSize || op.Kind != RestoreElsewhere || op.Backup == nil && !op.OntoReplica {
 		return ""
 	}
 	text := ""
@@ -26,10 +26,10 @@ func (t *transition) describeRollback(op *Operation) string {
 	if op.Doubt != "" {
 		text += ", and was taken although " + op.Doubt
 	}
-	if t.Level >= LevelFailover && t.IsProtected(op.Instance) {
+	if t.Level >= levelFailover && t.IsProtected(op.Instance) {
 		return text + "; the trash holds the newer disks, and " + advise.Command("status") + " says how to read them"
 	}
-	if t.Level >= LevelFailover {
+	if t.Level >= levelFailover {
 		return text + fmt.Sprintf("; the trash holds the newer disks: once its old host is back, %s goes back to them, "+
 			"and %s says how to read them instead", advise.Command("revert %s", op.Instance), advise.Command("status"))
 	}

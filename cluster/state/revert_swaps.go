@@ -121,7 +121,7 @@ func (t *transition) findSwaps(op *Operation) ([]Swap, *Refusal) {
 
 // prepareSwaps extends the retention of the disks that a revert will bring back.
 func (t *transition) prepareSwaps(op *Operation) *Refusal {
-	if refused := t.requireLevel(LevelIdentity); refused != nil {
+	if refused := t.requireLevel(levelIdentity); refused != nil {
 		return refused
 	}
 	swaps, refused := t.findSwaps(op)

@@ -260,7 +260,7 @@ func BenchmarkDecodeSpec(b *testing.B) {
 // populatedState is a record of n active instances.
 func populatedState(b testing.TB, n int) State {
 	s := largeSpec(n)
-	st := State{Level: 1, Mode: Sim, ClusterID: testCluster, Index: 1, Desired: NewDesired(s)}
+	st := State{Level: levelFirst, Mode: Sim, ClusterID: testCluster, Index: 1, Desired: NewDesired(s)}
 	rev, chunks := encoded(b, s)
 	st.Revision, rev.Number = 1, 1
 	st.Revisions = st.Revisions.With(revisionKey(1), rev)

@@ -8,8 +8,7 @@ import (
 )
 
 // Roll is rolling maintenance in progress: hosts are emptied, serviced and put back to work, wave after wave. A command
-// drives it; the record keeps its place, and keeps everybody else off the hosts of the current wave. It needs
-// LevelMaintenance.
+// drives it; the record keeps its place, and keeps everybody else off the hosts of the current wave.
 type Roll struct {
 	Version uint64         `json:"version"` // the index of the entry that wrote it
 	By      string         `json:"by"`
@@ -23,7 +22,7 @@ type Roll struct {
 	AllowForeign bool `json:"allow_foreign,omitempty"` // a host counts as empty although foreign guests run on it
 	NoReboot     bool `json:"no_reboot,omitempty"`
 	NoRebalance  bool `json:"no_rebalance,omitempty"`
-	NoCompare    bool `json:"no_compare,omitempty"` // no move compares a replica first; it needs LevelFailover
+	NoCompare    bool `json:"no_compare,omitempty"` // no move compares a replica first
 }
 
 // RollHost is the progress of one host.
@@ -83,7 +82,7 @@ type SetRoll struct {
 }
 
 func (t *transition) setRoll(c *SetRoll) *Refusal {
-	if refused := t.requireLevel(LevelMaintenance); refused != nil {
+	if refused := t.requireLevel(levelMaintenance); refused != nil {
 		return refused
 	}
 	was := t.Roll

@@ -16,7 +16,7 @@ func exerciseMaintenance(t *testing.T) *machine {
 		}}}
 	}
 	m.mustRefuse(NotReady, roll(0, RollDraining))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelMaintenance}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelMaintenance}})
 	m.must(roll(0, RollDraining))
 	m.mustRefuse(Stale, roll(0, RollEmpty))
 

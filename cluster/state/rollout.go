@@ -10,7 +10,7 @@ import (
 // ready. They count as cancelled by hand, so that no controller retries them automatically.
 func (t *transition) stopRollout(failed *Operation) {
 	_, isUnready := failed.Lack()
-	if t.Level < LevelLifecycle || failed.Block == "" || !failed.Action.isRolling() && !isUnready {
+	if failed.Block == "" || !failed.Action.isRolling() && !isUnready {
 		return
 	}
 	if failed.Wanted != 0 && failed.Wanted != t.Desired.Wanted(failed.Instance) || t.checksNewGuest(failed) {

@@ -65,16 +65,22 @@ func (r Room) Advice() string {
 
 // roomFor returns a function that adjusts a pool's room to the disks that op brings there.
 func (t *transition) roomFor(op *Operation) func(Room) Room {
-	return func(r Room) Room { return op.AdjustRoom(r, t.Level) }
+	return func(r Room) Room { return t.adjustRoom(op, r) }
 }
 
-// AdjustRoom returns the room of a pool for the disks that the operation brings there, at a level of the record.
-func (o *Operation) AdjustRoom(r Room, level uint32) Room {
+// AdjustRoom returns the room of a pool for the disks that the operation brings there.
+func (o *Operation) AdjustRoom(r Room) Room {
 	if o.Kind == Undelete {
 		r = r.Returning()
 	}
-	r.Existing = level >= LevelRealSize &&
-		(o.Action == Migrate || o.Action == MoveDisks || o.Action == PlaceReplica || o.Kind == Undelete)
+	r.Existing = o.Action == Migrate || o.Action == MoveDisks || o.Action == PlaceReplica || o.Kind == Undelete
+	return r
+}
+
+// adjustRoom is Operation.AdjustRoom at the record's level.
+func (st State) adjustRoom(o *Operation, r Room) Room {
+	r = o.AdjustRoom(r)
+	r.Existing = r.Existing && st.Level >= levelRealSize
 	return r
 }
 

@@ -109,9 +109,10 @@ func TestOnlyExistingDisksMayExceedTheirPool(t *testing.T) {
 	for _, op := range []Operation{
 		{Action: Migrate}, {Action: MoveDisks}, {Action: Create, Kind: Undelete}, {Action: Create},
 	} {
-		for _, level := range []uint32{LevelTeams, LevelRealSize} {
-			lack := limits.FitsPool(Size{DiskMiB: 300}, Pool{}, op.AdjustRoom(Room{SizeMiB: 100, TotalMiB: 100}, level), 0)
-			if isNew := op.Action == Create && op.Kind == ""; (lack != nil) != (isNew || level < LevelRealSize) {
+		for _, level := range []uint32{levelTeams, levelRealSize} {
+			room := State{Level: level}.adjustRoom(&op, Room{SizeMiB: 100, TotalMiB: 100})
+			lack := limits.FitsPool(Size{DiskMiB: 300}, Pool{}, room, 0)
+			if isNew := op.Action == Create && op.Kind == ""; (lack != nil) != (isNew || level < levelRealSize) {
 				t.Errorf("%s %s at level %d: %v", op.Action, op.Kind, level, lack)
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// From LevelRealSize on, an image and its properties belong to the root disk that was built from it. The disk follows
-// the edits of the image's block only while that has the same content, and its copies remember both.
+// An image and its properties belong to the root disk that was built from it. The disk follows the edits of the image's
+// block only while that has the same content, and its copies remember both.
 
 // RootImage is what a backup or a snapshot remembers of the image of a root disk.
 type RootImage struct {
@@ -65,7 +65,7 @@ func (in *Instance) inherit(properties map[string]string, block *spec.Image) {
 // its image may describe another system.
 func (st State) Stamped(in *Instance, block *spec.Image) *Instance {
 	const mostBytes = 2 << 10
-	if st.Level < LevelRealSize || block == nil && !in.KeepsProperties {
+	if block == nil && !in.KeepsProperties {
 		return in
 	}
 	properties := in.InheritedProperties(block)
@@ -80,7 +80,7 @@ func (st State) Stamped(in *Instance, block *spec.Image) *Instance {
 // followImage decides which properties an instance inherits once the block of its image has changed from was to now.
 // Either may be nil. It modifies in.
 func (st State) followImage(in *Instance, was, now *spec.Image) {
-	if st.Level < LevelRealSize || now == nil || was == nil && !in.KeepsProperties {
+	if st.Level < levelRealSize || now == nil || was == nil && !in.KeepsProperties {
 		return
 	}
 	properties := in.InheritedProperties(was)
@@ -104,7 +104,7 @@ func (st State) followImage(in *Instance, was, now *spec.Image) {
 // followEditedImages applies followImage to the instances whose images are new in the spec or have other properties,
 // also to shelved and trashed ones.
 func (t *transition) followEditedImages() {
-	if t.Level < LevelRealSize {
+	if t.Level < levelRealSize {
 		return
 	}
 	before, edited := map[spec.Address]*spec.Image{}, map[spec.Address]*spec.Image{}
@@ -171,7 +171,7 @@ func (t *transition) switchImage(in *Instance, ref imageRef) {
 
 // RootImageOf returns what a copy of an instance's root disk remembers, or nil if its image is not known.
 func (st State) RootImageOf(in *Instance) *RootImage {
-	if st.Level < LevelRealSize || in.Image == "" || in.Found != nil || in.RootOrigin == RootUnknown {
+	if in.Image == "" || in.Found != nil || in.RootOrigin == RootUnknown {
 		return nil
 	}
 	from := in.BuiltFrom()
@@ -195,7 +195,7 @@ func (st State) SourceOf(job *BackupJob) *Backup {
 // Restored returns an instance with the image and the properties that it has after a restore. It doesn't modify in.
 func (st State) Restored(in *Instance, job *BackupJob) *Instance {
 	b := st.SourceOf(job)
-	if st.Level < LevelRealSize || b == nil || in.Found != nil {
+	if b == nil || in.Found != nil {
 		return in
 	}
 	replaced, _ := b.Replacements(in, job.Disk) // After an error, the restore fails.
@@ -228,7 +228,7 @@ func (st State) Restored(in *Instance, job *BackupJob) *Instance {
 }
 
 // TellsBootProperties reports whether the source of a restore says what its system boots with. A copy of one volume
-// doesn't. Before LevelRealSize, a snapshot of a root disk lacked the properties of an image that had left the spec.
+// doesn't. Before levelRealSize, a snapshot of a root disk lacked the properties of an image that had left the spec.
 func (st State) TellsBootProperties(job *BackupJob, in *Instance) bool {
 	if s := job.Snapshot; s != nil {
 		return s.AllDisks || s.Guest != nil || s.IsImage() && (in.Image == "" || st.WantedImage(in.Image) != nil)
@@ -259,12 +259,12 @@ func (st State) nameOfImage(in *Instance) spec.Address {
 // spareRoot keeps plans from rebuilding a root disk that was just brought back from the image that its block names.
 func (st State) spareRoot(in *Instance) {
 	want := st.Desired.Index.Instances[in.Address]
-	if st.Level < LevelRealSize || want == nil || in.Image == "" {
+	if st.Level < levelRealSize || want == nil || in.Image == "" {
 		return
 	}
 	if block := st.WantedImage(want.Image); block != nil && st.Compare(in, block) != SameImage {
 		var rebuilt Instance
-		rebuilt.TakeImage(block, st.Level)
+		rebuilt.TakeImage(block)
 		in.TakenBack = new(rebuilt.BuiltFrom())
 	}
 }
@@ -274,7 +274,7 @@ func (st State) spareRoot(in *Instance) {
 func (t *transition) recordRoot(op *Operation, found *Instance) {
 	t.recordFirstBoot(op, found)
 	old, ok := t.Instances.Get(string(op.Instance))
-	if !ok || found == nil || t.Level < LevelRealSize ||
+	if !ok || found == nil || t.Level < levelRealSize ||
 		op.Action != Rebuild && op.Kind != Rebuilt && !op.Kind.LeavesDisks() {
 		return
 	}

@@ -24,7 +24,7 @@ func specWithImage(content string, properties ...string) *spec.Spec {
 
 func builtFromSpec(s *spec.Spec, level uint32) (State, *Instance) {
 	in := &Instance{Address: "instance.db", UUID: "u", Phase: Active, Disks: []Disk{{Role: "root", Bytes: 1}}}
-	in.TakeImage(&s.Images[0], level)
+	in.TakeImage(&s.Images[0])
 	t := transition{State: State{Level: level, Desired: NewDesired(s)}}
 	t.setInstance(in)
 	t.setShelved(&Shelved{Instance: *in})
@@ -46,7 +46,7 @@ func TestPropertiesFollowOnlyTheSameContent(t *testing.T) {
 		"then removed":             {Level, []*spec.Spec{next, {}}, "sata"},
 		"removed and written anew": {Level, []*spec.Spec{{}, next}, "sata"},
 		"back and edited":          {Level, []*spec.Spec{next, first, specWithImage("a")}, ""},
-		"an older record":          {LevelTeams, []*spec.Spec{next}, "virtio"},
+		"an older record":          {levelTeams, []*spec.Spec{next}, "virtio"},
 	} {
 		st, _ := builtFromSpec(first, c.level)
 		for _, s := range c.edits {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Routine classifies an event that recurs although nobody acts. It is "" for all others, and below LevelDrift. Each
-// class has its own part of a stack's history, so a year of backups pushes out neither a reboot nor a failed backup.
+// Routine classifies an event that recurs although nobody acts. It is "" for all others. Each class has its own part of
+// a stack's history, so a year of backups pushes out neither a reboot nor a failed backup.
 type Routine string
 
 // The classes of routine events.
@@ -60,7 +60,7 @@ func (st State) isUnasked(o *Operation) bool {
 
 // routineOfApproval returns the class of an approval of ops. One that changes what is wanted has none.
 func (t *transition) routineOfApproval(c *Approve, ops []Operation) Routine {
-	if t.Level < LevelDrift || c.Manifest != nil || c.Plan != "" || c.EndsHold || len(c.Discard)+len(c.Stops) > 0 {
+	if t.Level < levelDrift || c.Manifest != nil || c.Plan != "" || c.EndsHold || len(c.Discard)+len(c.Stops) > 0 {
 		return ""
 	}
 	isAllUpkeep := !slices.ContainsFunc(ops, func(op Operation) bool { return !op.IsUpkeep() })

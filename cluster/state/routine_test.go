@@ -60,9 +60,9 @@ func TestWhichEventsAreRoutine(t *testing.T) {
 		"a repair":        {ownRepair, actionOp("1", StartUp, web0), "", []Routine{Notable, Notable}},
 		"a client's ID":   {RepairRequestPrefix + "2", actionOp("1", StartUp, web0), "", []Routine{"", ""}},
 	} {
-		for _, level := range []uint32{LevelRealSize, LevelDrift} {
+		for _, level := range []uint32{levelRealSize, levelDrift} {
 			m, want := machineWithRoutine(t, level), tc.want
-			if level < LevelDrift {
+			if level < levelDrift {
 				want = []Routine{"", ""}
 			}
 			before := m.st.LastEvent
@@ -79,7 +79,7 @@ func TestWhichEventsAreRoutine(t *testing.T) {
 }
 
 func TestTheWholeLifeOfAScheduledSnapshotIsRoutine(t *testing.T) {
-	m := machineWithRoutine(t, LevelDrift)
+	m := machineWithRoutine(t, levelDrift)
 	before := m.st.LastEvent
 	m.runDailyBackup("monday", web0)
 	m.runDailyBackup("tuesday", web0)
@@ -96,7 +96,7 @@ func TestTheWholeLifeOfAScheduledSnapshotIsRoutine(t *testing.T) {
 }
 
 func TestRoutinePushesOutOnlyItsLike(t *testing.T) {
-	m := machineWithRoutine(t, LevelDrift)
+	m := machineWithRoutine(t, levelDrift)
 	m.carryOutAs("by-hand", actionOp("reboot", Reboot, web0), "")
 	m.carryOutAs("cron", askedBackup("failed"), "the pool is full")
 	before := m.st
@@ -123,7 +123,7 @@ func TestRoutinePushesOutOnlyItsLike(t *testing.T) {
 
 func TestATenantsBackupsPushOutNoOtherOperation(t *testing.T) {
 	m := machineWithTeams(t)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDrift}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDrift}})
 	for i := range maxFinished + 1 {
 		op := actionOp(fmt.Sprint("9-", i), Reboot, web0.In("ci"))
 		if i > 0 {

@@ -39,7 +39,7 @@ func (t *transition) beginSecurity(op *Operation) {
 	in := old.Secured(op.Build)
 	for i := range in.NICs {
 		in.NICs[i].Slot = old.NICs[i].Slot // A slot that the host refuses must not keep the guest from starting.
-		if t.Level < LevelContent {        // as older members record it
+		if t.Level < levelContent {        // as older members record it
 			in.NICs[i].Model = old.NICs[i].Model
 		}
 	}

@@ -10,13 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// machineAtLevelServed is a machine at the level of servers, with a fleet.
-func machineAtLevelServed(t testing.TB, hosts, instances int) *machine {
-	m := machineWithSpec(t, fleet(hosts, instances))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelServed}})
-	return m
-}
-
 func secretHash(secret string) []byte {
 	sum := sha256.Sum256([]byte(secret))
 	return sum[:]
@@ -27,7 +20,7 @@ func createTokenCommand(id string, role Role) *CreateToken {
 }
 
 func TestTheFirstTokenIsMadeOnce(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	first := createTokenCommand("aa", Admin)
 	first.Bootstrap = true
 	m.must(Command{CreateToken: first})
@@ -39,7 +32,7 @@ func TestTheFirstTokenIsMadeOnce(t *testing.T) {
 }
 
 func TestTokensEnd(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	short := createTokenCommand("aa", Viewer)
 	short.Expires = m.now.Add(time.Hour)
 	m.must(Command{CreateToken: short})
@@ -70,7 +63,7 @@ func TestTokensEnd(t *testing.T) {
 }
 
 func TestBadTokens(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	m.must(Command{CreateToken: createTokenCommand("aa", Viewer)})
 	past := createTokenCommand("bb", Viewer)
 	past.Expires = m.now
@@ -103,7 +96,7 @@ func TestRolesInclude(t *testing.T) {
 }
 
 func TestARequestTakesEffectOnce(t *testing.T) {
-	m := machineAtLevelServed(t, 2, 1)
+	m := machineWithSpec(t, fleet(2, 1))
 	approve := Command{Approve: &Approve{
 		Stack: "default", Base: m.st.Revision, PlanDigest: "d1", Request: "q1",
 		Operations: []Operation{createOp("9-1", web0, h0)},
@@ -136,7 +129,7 @@ func TestARequestTakesEffectOnce(t *testing.T) {
 }
 
 func TestRequestsAreForgotten(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	approve := func(id string) {
 		m.must(Command{Approve: &Approve{Stack: "default", Base: m.st.Revision, PlanDigest: id, Request: id}})
 	}
@@ -192,7 +185,7 @@ func (m *machine) submit(id string, n int) *Revision {
 }
 
 func TestPlansWait(t *testing.T) {
-	m := machineAtLevelServed(t, 2, 1)
+	m := machineWithSpec(t, fleet(2, 1))
 	m.submit("p1", 2)
 	m.submit("p2", 3)
 	if _, ok := m.st.Plans.Get("p1"); ok || m.st.Plans.Len() != 1 {
@@ -221,7 +214,7 @@ func TestPlansWait(t *testing.T) {
 }
 
 func TestANewRevisionSupersedesWhatWaits(t *testing.T) {
-	m := machineAtLevelServed(t, 2, 1)
+	m := machineWithSpec(t, fleet(2, 1))
 	m.submit("p1", 2)
 	m.approve(fleet(2, 3))
 	if m.st.Plans.Len() != 0 {
@@ -230,7 +223,7 @@ func TestANewRevisionSupersedesWhatWaits(t *testing.T) {
 }
 
 func TestSettingsAndNotes(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	want := Settings{
 		AutoApply: ApplyAll, CapCount: 3, CapPercent: 10, Drift: map[string]DriftPolicy{"power": DriftReport},
 	}

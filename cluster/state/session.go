@@ -9,7 +9,7 @@ import (
 
 // Limits on sessions and links.
 const (
-	maxSessions = 10_000 // including links; from LevelTeams on, of those for the whole fleet
+	maxSessions = 10_000 // including links; from levelTeams on, of those for the whole fleet
 	// maxTenantSessions applies separately to a tenant's clients and browsers. One more ends the oldest.
 	maxTenantSessions = 1000
 	// maxSessionsPerOwner applies separately to clients, logins, console sessions and the links to each. One more ends
@@ -29,8 +29,8 @@ type Session struct {
 	Console ConsoleScope `json:"console,omitzero"` // if set, nothing but this console is allowed
 	Parent  string       `json:"parent,omitempty"` // the session that made the link; this one ends with it
 	Expires time.Time    `json:"expires,omitzero"`
-	// Client marks the login of an OpenStack client, and needs LevelClients. Such a client logs in for every
-	// command, so it gets no entry in the history, and never takes the place of a browser's session.
+	// Client marks the login of an OpenStack client. Such a client logs in for every command, so it gets no entry in
+	// the history, and never takes the place of a browser's session.
 	Client bool `json:"client,omitempty"`
 }
 
@@ -101,12 +101,12 @@ func (st *State) isSessionLive(s *Session, now time.Time) bool {
 }
 
 func (t *transition) createSession(c *CreateSession) *Refusal {
-	if refused := t.requireLevel(LevelContent); refused != nil {
+	if refused := t.requireLevel(levelContent); refused != nil {
 		return refused
 	}
 	s := c.Session
 	if s.Client {
-		if refused := t.requireLevel(LevelClients); refused != nil {
+		if refused := t.requireLevel(levelClients); refused != nil {
 			return refused
 		}
 	}
@@ -146,7 +146,7 @@ func (t *transition) createSession(c *CreateSession) *Refusal {
 }
 
 func (t *transition) endSession(c *EndSession) *Refusal {
-	if refused := t.requireLevel(LevelContent); refused != nil {
+	if refused := t.requireLevel(levelContent); refused != nil {
 		return refused
 	}
 	s, ok := t.Sessions.Get(c.ID)

@@ -13,7 +13,7 @@ func TestClientsLeaveBrowsersAndTheHistoryAlone(t *testing.T) {
 		return c
 	}
 	m.mustRefuse(NotReady, logIn(0))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelClients}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelClients}})
 	events, sessions := m.st.History.Len(), m.st.Sessions.Len()
 	for i := range maxSessionsPerOwner + 10 {
 		m.must(logIn(i))

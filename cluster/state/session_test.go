@@ -15,10 +15,10 @@ func createSessionCommand(id string, owner Credential) Command {
 }
 
 func machineWithSessions(t *testing.T) *machine {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	m.must(Command{CreateToken: createTokenCommand("aa", Operator)})
 	m.mustRefuse(NotReady, createSessionCommand("early", Credential{}))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelContent}})
 	m.must(createSessionCommand("token", Credential{Token: "aa"}))
 	m.must(createSessionCommand("cert", Credential{Serial: "0A:1B", Expires: m.now.Add(5 * time.Minute)}))
 	link := createSessionCommand("link", Credential{Token: "aa"})

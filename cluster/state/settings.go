@@ -37,7 +37,7 @@ type Settings struct {
 	CapPercent int `json:"cap_percent,omitempty"`
 	// Drift holds the policies by kind of drift. Missing kinds use their default.
 	Drift map[string]DriftPolicy `json:"drift,omitempty"`
-	// TokenLifetime is the default lifetime of new tokens; 0 means unlimited. It needs LevelContent.
+	// TokenLifetime is the default lifetime of new tokens; 0 means unlimited.
 	TokenLifetime time.Duration `json:"token_lifetime,omitempty"`
 }
 
@@ -71,14 +71,6 @@ func (s Settings) Same(o Settings) bool {
 		s.TokenLifetime == o.TokenLifetime
 }
 
-// Level returns the level that a record needs to accept these settings.
-func (s Settings) Level() uint32 {
-	if s.TokenLifetime != 0 {
-		return LevelContent
-	}
-	return LevelServed
-}
-
 // LifetimeText writes a token's lifetime as people type it: "90d", "36h0m0s" or "never".
 func LifetimeText(d time.Duration) string {
 	const day = 24 * time.Hour
@@ -109,11 +101,11 @@ type Note struct {
 	By      string       `json:"by,omitempty"`
 	Request string       `json:"request,omitempty"`
 	From    string       `json:"from,omitempty"`
-	Tenant  string       `json:"tenant,omitempty"` // see Event.Tenant; needs LevelStacks
+	Tenant  string       `json:"tenant,omitempty"` // see Event.Tenant
 }
 
 func (t *transition) setSettings(c *SetSettings) *Refusal {
-	if refused := t.requireLevel(c.Settings.Level()); refused != nil {
+	if refused := t.requireLevel(levelContent); refused != nil && c.Settings.TokenLifetime != 0 {
 		return refused
 	}
 	// A retry after a lost response finds its own settings in force, and succeeds.
@@ -155,9 +147,6 @@ const NoteLeft = "left"
 const maxNote = 1024
 
 func (t *transition) note(c *Note) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	if c.Kind == "" || len(c.Kind)+len(c.Message)+len(c.Address)+len(c.By)+len(c.Request)+len(c.From) > maxNote {
 		return refuse(Invalid, "a note of kind %.20q with %d bytes", c.Kind, len(c.Message))
 	}

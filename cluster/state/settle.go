@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Settle records how the changes of objects ended. It needs LevelClients.
+// Settle records how the changes of objects ended.
 type Settle struct {
 	Stack    string    `json:"stack"`
 	Outcomes []Outcome `json:"outcomes,omitempty"`
@@ -106,7 +106,7 @@ func (t *transition) instanceAsItIs(want spec.Instance, was spec.Power) *spec.In
 	if t.WantedImage(have.Image) != nil {
 		want.Image = have.Image
 	}
-	if t.Level >= LevelAdoption && !slices.EqualFunc(want.NICs, have.NICs, func(b spec.NIC, n NIC) bool {
+	if t.Level >= levelAdoption && !slices.EqualFunc(want.NICs, have.NICs, func(b spec.NIC, n NIC) bool {
 		return b.MAC == "" || b.MAC == n.MAC
 	}) {
 		want.NICs = have.NICBlocks(want.NICs)
@@ -228,7 +228,7 @@ func (t *transition) referencedBlocks(tenant string) map[spec.Address]bool {
 		}
 	}
 	for i := range t.Whole().Volumes {
-		if v := &t.Whole().Volumes[i]; v.Address.Tenant() != tenant && t.Level >= LevelTeams {
+		if v := &t.Whole().Volumes[i]; v.Address.Tenant() != tenant && t.Level >= levelTeams {
 			note(v.Image)
 		}
 	}
@@ -251,7 +251,7 @@ func (t *transition) referencedBlocks(tenant string) map[spec.Address]bool {
 // linkOperations refuses an approval if an object that it concerns was edited after the plan was computed. Otherwise
 // it notes the operations in the changes that they carry out.
 func (t *transition) linkOperations(c *Approve, ops []Operation) *Refusal {
-	if t.Level < LevelClients || t.Desired == nil {
+	if t.Level < levelClients || t.Desired == nil {
 		return nil
 	}
 	var order []*Object
@@ -297,7 +297,7 @@ func (t *transition) unwanted(op *Operation) spec.Address {
 		return op.Instance
 	case op.Action == CreateVolume && index.Volumes[op.Volume.Address] == nil:
 		return op.Volume.Address
-	case op.Action == TakeSnapshot && t.Level >= LevelRealSize && op.Snapshot.needsBlock() &&
+	case op.Action == TakeSnapshot && t.Level >= levelRealSize && op.Snapshot.needsBlock() &&
 		index.Images[op.Snapshot.Address] == nil:
 		return op.Snapshot.Address
 	}

@@ -15,13 +15,13 @@ type Setup struct {
 	Boot       []spec.BootDevice `json:"boot,omitempty"`   // see spec.Instance.Boots
 	Properties map[string]string `json:"properties,omitempty"`
 	Patch      []spec.XMLEdit    `json:"patch,omitempty"`
-	IO         spec.IOLimits     `json:"io,omitzero"`     // from its flavor; needs LevelTeams
+	IO         spec.IOLimits     `json:"io,omitzero"`     // from its flavor
 	Tuning     spec.Tuning       `json:"tuning,omitzero"` // likewise
-	// Security comes from its flavor and properties, but a TPM stays when they stop asking. It needs LevelTeams.
+	// Security comes from its flavor and properties, but a TPM stays when they stop asking.
 	Security spec.BootSecurity `json:"security,omitzero"`
-	// SMBIOSUUID is that of its block. It needs LevelDrift.
+	// SMBIOSUUID is that of its block.
 	SMBIOSUUID string `json:"smbios_uuid,omitempty"`
-	// Devices are those of its block. They need LevelFailover.
+	// Devices are those of its block.
 	Devices []spec.Device `json:"devices,omitempty"`
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Shape is what makes a guest's machine besides its size, its properties and its NICs. It needs LevelDefaults.
+// Shape is what makes a guest's machine besides its size, its properties and its NICs. It needs levelDefaults.
 type Shape struct {
 	Machine string `json:"machine,omitempty"`
 	// Clock is "utc" or "localtime" if something other than the properties has chosen that.
@@ -42,7 +42,7 @@ func (st State) Shaped(g BackupGuest, in *Instance, document []byte) BackupGuest
 	want, setup := cmp.Or(st.Desired.Index.Instances[in.Address], &spec.Instance{}), in.Setup.OrNone()
 	g.NoConfigDrive, g.SMBIOSUUID = want.ConfigDrive.Type == spec.NoConfigDrive, setup.SMBIOSUUID
 	g.Buses = in.busesBySerial()
-	if st.Level < LevelDefaults {
+	if st.Level < levelDefaults {
 		return g
 	}
 	g.Shape = &Shape{Machine: in.Machine, Display: want.Display, ExtraSpecs: map[string]string{}}

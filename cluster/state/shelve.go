@@ -16,14 +16,14 @@ type Shelved struct {
 	Pool     Pool         `json:"pool"`
 	Images   []DiskImage  `json:"images"`
 	At       time.Time    `json:"at"`
-	// Replica is a second set of local images, on another host. WantsReplica is set if plans keep one; otherwise only
-	// a drain makes it. Both need LevelTeams. They come from [CopyShelvedImages], and are unrelated to the type Replica.
+	// Replica is a second set of local images, on another host. WantsReplica is set if plans keep one; otherwise only a
+	// drain makes it. They come from [CopyShelvedImages], and are unrelated to the type Replica.
 	Replica      *ImageSet `json:"replica,omitempty"`
 	WantsReplica bool      `json:"wants_replica,omitempty"`
 }
 
 // DiskImage is a self-contained file with the full content of a disk. Its Digest begins with "sha256:", or from
-// LevelDrift on with PieceDigestPrefix.
+// levelDrift on with PieceDigestPrefix.
 type DiskImage struct {
 	Disk      Disk   `json:"disk"`
 	Digest    string `json:"digest,omitempty"`     // of the file; "" once a guest may have written to it
@@ -176,7 +176,7 @@ func (t *transition) discardShelved(address spec.Address, c *Approve) {
 		was = &s.Instance
 	}
 	t.trashImages(s, s.Instance.UUID, "", s.imagesExcept(nil), was)
-	if trash, ok := t.Trash.Get(s.Instance.UUID); ok && c.Destroy && t.Level >= LevelRealSize {
+	if trash, ok := t.Trash.Get(s.Instance.UUID); ok && c.Destroy && t.Level >= levelRealSize {
 		destroyed := *trash
 		destroyed.Destroyed = true
 		t.Trash = t.Trash.With(trash.ID, &destroyed)
@@ -198,7 +198,7 @@ func (t *transition) moveShelved(m spec.Moved) {
 		in.renameReferences(m.Now)
 		return string(in.Address)
 	})
-	if t.Level >= LevelDrift {
+	if t.Level >= levelDrift {
 		t.followInstances()
 	}
 	for op := range t.Open() {

@@ -12,7 +12,6 @@ import (
 func TestShelving(t *testing.T) {
 	s := fleet(2, 1)
 	m := machineWithSpec(t, s)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	approve := func(s *spec.Spec, ops ...Operation) {
 		t.Helper()
 		c := m.approval(s, ops...)

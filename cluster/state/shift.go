@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// hasShifts reports whether a spec carries decisions about elements that shift within a list, which need LevelContent.
+// hasShifts reports whether a spec carries decisions about elements that shift within a list, which need levelContent.
 func hasShifts(s *spec.Spec) bool {
 	return slices.ContainsFunc(s.Moved, func(m spec.Moved) bool { return m.Shift != "" }) ||
 		slices.ContainsFunc(s.Removed, func(r spec.Removed) bool { return r.Parked != "" })
@@ -22,7 +22,7 @@ func (t *transition) applyShifts(sp *spec.Spec) {
 		case from == to: // it was parked there before
 		case from.Kind() == "volume":
 			volumes[from] = to
-		case from.Kind() == "snapshot" && t.Level >= LevelIdentity:
+		case from.Kind() == "snapshot" && t.Level >= levelIdentity:
 			snapshots[from] = to
 		default:
 			instances[from] = to
@@ -44,13 +44,6 @@ func (t *transition) applyShifts(sp *spec.Spec) {
 		return exists
 	}))
 	t.renameSnapshots(t.dropBlockedRenames(snapshots, t.isAddressTaken))
-}
-
-// shiftsSnapshots reports whether snapshots take over each other's addresses, which needs LevelIdentity.
-func shiftsSnapshots(s *spec.Spec) bool {
-	return slices.ContainsFunc(s.Moved, func(m spec.Moved) bool {
-		return m.Shift == spec.ShiftNow && m.From.Kind() == "snapshot"
-	}) || slices.ContainsFunc(s.Removed, func(r spec.Removed) bool { return r.Parked.Kind() == "snapshot" })
 }
 
 // renameSnapshots renames snapshots, and the references to them in instances and operations.

@@ -50,7 +50,7 @@ func (t *transition) isAddressTaken(a spec.Address) bool {
 		_, there := t.Volumes.Get(string(a))
 		return there
 	}
-	if a.Kind() == "snapshot" && t.Level >= LevelIdentity {
+	if a.Kind() == "snapshot" && t.Level >= levelIdentity {
 		_, there := t.Snapshots.Get(string(a))
 		return there
 	}

@@ -46,7 +46,7 @@ func (t *transition) unparkTrash(sp *spec.Spec) {
 // listOf returns an address without the count indexes of its modules, which say nothing about whose it is.
 func (t *transition) listOf(a spec.Address) spec.Address {
 	module := a.Module()
-	if module == "" || t.Level < LevelIdentity {
+	if module == "" || t.Level < levelIdentity {
 		return a
 	}
 	if !strings.HasSuffix(string(module), `"]`) {

@@ -62,3 +62,6 @@ func (t *transition) withdrawShutdown(restart *Operation, reason string) {
 		}
 	}
 }
+
+// RecordsPowerCuts reports whether an operation can have CutsPower. A leader of the previous release always cuts it.
+func (st State) RecordsPowerCuts() bool { return !st.isBelow(levelDefaults) }

@@ -8,7 +8,7 @@ import (
 )
 
 // Site is an outage of the whole fleet, from its shutdown until its hosts and guests are back. One that nobody
-// announced begins at SiteStarting. It needs LevelRealSize. Its methods accept nil.
+// announced begins at SiteStarting. Its methods accept nil.
 type Site struct {
 	Version uint64    `json:"version"` // the index of the entry that wrote it
 	Stage   SiteStage `json:"stage"`
@@ -92,7 +92,7 @@ type SetSite struct {
 }
 
 func (t *transition) setSite(c *SetSite) *Refusal {
-	if refused := t.requireLevel(LevelRealSize); refused != nil {
+	if refused := t.requireLevel(levelRealSize); refused != nil {
 		return refused
 	}
 	var was, next Site

@@ -11,7 +11,7 @@ func TestASiteThatIsShutDownTakesNoWork(t *testing.T) {
 	m := exerciseMaintenance(t)
 	hold := Command{SetSite: &SetSite{Site: &Site{Stage: SiteStopping}, Stopped: []string{"c", "a", "b"}}}
 	m.mustRefuse(NotReady, hold)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelRealSize}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelRealSize}})
 	m.take(fleet(2, 1), Operation{ID: "20", Action: Stop, Instance: web0, From: h0})
 	m.must(hold)
 	m.mustRefuse(Stale, hold)

@@ -28,33 +28,27 @@ const (
 )
 
 type snapshotHead struct {
-	Level     uint32    `json:"level"`
-	Mode      Mode      `json:"mode"`
-	ClusterID string    `json:"cluster_id"`
-	Fleet     string    `json:"fleet"`
-	Index     uint64    `json:"index"`
-	Term      uint64    `json:"term"`
-	Time      time.Time `json:"time,omitzero"`
-	ClockJump time.Time `json:"clock_jump,omitzero"`
-	Approvals uint64    `json:"approvals"`
-	LastEvent uint64    `json:"last_event"`
-	Revision  uint64    `json:"revision"`
-	// Since LevelServed:
-	TokensBegun bool     `json:"tokens_begun,omitempty"`
-	Incomplete  bool     `json:"incomplete,omitempty"`
-	Settings    Settings `json:"settings,omitzero"`
-	// Since LevelEpochs:
-	Epoch uint64 `json:"epoch,omitempty"`
-	// Since LevelLifecycle:
-	TurnedFrom []time.Time `json:"turned_from,omitempty"`
-	// Since LevelMaintenance:
-	Roll *Roll `json:"roll,omitempty"`
-	// Since LevelRealSize:
-	Site      *Site      `json:"site,omitempty"`
-	Authority *Authority `json:"authority,omitempty"`
-	// Since LevelDrift:
+	Level       uint32       `json:"level"`
+	Mode        Mode         `json:"mode"`
+	ClusterID   string       `json:"cluster_id"`
+	Fleet       string       `json:"fleet"`
+	Index       uint64       `json:"index"`
+	Term        uint64       `json:"term"`
+	Time        time.Time    `json:"time,omitzero"`
+	ClockJump   time.Time    `json:"clock_jump,omitzero"`
+	Approvals   uint64       `json:"approvals"`
+	LastEvent   uint64       `json:"last_event"`
+	Revision    uint64       `json:"revision"`
+	TokensBegun bool         `json:"tokens_begun,omitempty"`
+	Incomplete  bool         `json:"incomplete,omitempty"`
+	Settings    Settings     `json:"settings,omitzero"`
+	Epoch       uint64       `json:"epoch,omitempty"`
+	TurnedFrom  []time.Time  `json:"turned_from,omitempty"`
+	Roll        *Roll        `json:"roll,omitempty"`
+	Site        *Site        `json:"site,omitempty"`
+	Authority   *Authority   `json:"authority,omitempty"`
 	Restoration *Restoration `json:"restoration,omitempty"`
-	// Since LevelDefaults:
+	// Since levelDefaults:
 	Departures uint64 `json:"departures,omitempty"`
 }
 

@@ -53,7 +53,7 @@ func (t *transition) syncInstance(a spec.Address) {
 
 // syncShelvedAndTrash applies renames of images and networks to shelved and trashed instances, which may be restored.
 func (t *transition) syncShelvedAndTrash() {
-	if t.Level < LevelContent {
+	if t.Level < levelContent {
 		return
 	}
 	for _, old := range t.Shelved.All() {
@@ -106,7 +106,7 @@ func (t *transition) syncedWithBlock(in *Instance, want *spec.Instance) (*Instan
 	}
 	reverted := in.Reverted
 	if f := t.Desired.Index.Flavors[want.Flavor]; reverted != nil &&
-		(f == nil || !in.IsSizeOf(*reverted, f) || t.Level >= LevelTeams && t.hasFlavorOf(in, want)) {
+		(f == nil || !in.IsSizeOf(*reverted, f) || t.Level >= levelTeams && t.hasFlavorOf(in, want)) {
 		reverted = nil // the spec no longer asks for the reverted size
 	}
 	image, takenBack, nics := t.updatedImageRef(in, want), t.updatedTakenBack(in, want), t.updatedNICs(in.NICs, want)

@@ -136,9 +136,9 @@ func (st State) hasNetworksOfSpec(have *Instance) bool {
 
 // checkStack refuses a spec that is not the approving stack's, or that would harm another stack.
 func (t *transition) checkStack(c *Approve, part *spec.Spec) *Refusal {
-	if t.Level < LevelStacks {
+	if t.Level < levelStacks {
 		if stack.UsesStacks(part) {
-			return t.requireLevel(LevelStacks)
+			return t.requireLevel(levelStacks)
 		}
 		return nil
 	}
@@ -146,8 +146,8 @@ func (t *transition) checkStack(c *Approve, part *spec.Spec) *Refusal {
 		return refuse(Invalid, "stack %s approves a spec of stack %s", c.Stack, part.Stack)
 	}
 	for i := range part.Images {
-		if part.Tenant && t.Level < LevelClients && part.Images[i].IsUpload() {
-			return t.requireLevel(LevelClients)
+		if part.Tenant && t.Level < levelClients && part.Images[i].IsUpload() {
+			return t.requireLevel(levelClients)
 		}
 	}
 	if found := append(stack.CheckPart(part), t.Conflicts(part)...); len(found) > 0 {
@@ -188,7 +188,7 @@ func (t *transition) checkTenantCredential(tenant string, role Role) *Refusal {
 	if tenant == "" {
 		return nil
 	}
-	if refused := t.requireLevel(LevelStacks); refused != nil {
+	if refused := t.requireLevel(levelStacks); refused != nil {
 		return refused
 	}
 	if err := CheckTenantRole(tenant, role); err != nil {

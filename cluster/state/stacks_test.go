@@ -21,9 +21,9 @@ func tenant(name string, instances int) *spec.Spec {
 func exerciseStacks(t *testing.T) *machine {
 	base := fleet(2, 1)
 	m := machineWithSpec(t, base)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelContent}})
 	m.mustRefuse(NotReady, m.approval(tenant("shop", 1)))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelStacks}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelStacks}})
 	base.Quotas = []spec.Quota{{Stack: "shop", Limits: map[spec.Resource]int64{spec.QuotaInstances: 2}}}
 	m.approve(base)
 

@@ -78,7 +78,7 @@ func (t *transition) start(c *Start) *Refusal {
 // withCurrentSize returns a pending migration with the vCPUs and memory that its guest has now. The guest may have
 // shrunk since the approval, in order to fit.
 func (t *transition) withCurrentSize(op *Operation) *Operation {
-	if op.Action != Migrate || op.Reverts || op.resizesEvacuee() || t.Level < LevelDrift {
+	if op.Action != Migrate || op.Reverts || op.resizesEvacuee() || t.Level < levelDrift {
 		return op
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {
@@ -92,7 +92,7 @@ func (t *transition) withCurrentSize(op *Operation) *Operation {
 // the UUID of one that was deleted since, and other hosts may still map the names of its logical volumes to the old
 // extents. The token comes from the time, because every counter goes back with the archive.
 func (t *transition) tokenFor(op *Operation) string {
-	if op.Action != Create || op.Kind != "" || op.Build.Pool.Traits().Thin || t.Level < LevelFailover {
+	if op.Action != Create || op.Kind != "" || op.Build.Pool.Traits().Thin || t.Level < levelFailover {
 		return ""
 	}
 	sum := sha256.Sum256(fmt.Append(nil, t.Time.UnixNano()))
@@ -311,7 +311,7 @@ func (t *transition) checkUsable(to spec.Address) *Refusal {
 // countCompeting returns how many of all the builds and migrations on a host count against op. An evacuation copies
 // nothing, and must not wait for restores that take hours. Nor must a restore wait for less important evacuations.
 func (t *transition) countCompeting(op *Operation, to spec.Address, all int) int {
-	if !op.Kind.FromDead() || t.Level < LevelTeams {
+	if !op.Kind.FromDead() || t.Level < levelTeams {
 		return all
 	}
 	evacuations := 0
@@ -337,7 +337,7 @@ func (t *transition) checkDiskSpace(op *Operation, to spec.Address, limits Effec
 		return nil
 	}
 	h, _ := t.Hosts.Get(string(to))
-	room := op.AdjustRoom(RoomOf(t.Desired, to, &h.Inventory, pool), t.Level)
+	room := t.adjustRoom(op, RoomOf(t.Desired, to, &h.Inventory, pool))
 	if s := limits.FitsPool(op.Size, pool, room, t.PoolUsed(to, pool)); s != nil {
 		return refuse(NoCapacity, "%s: %s", to, s.Error())
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The abilities that concern an adopted guest's next start. The record has obstacles to them from LevelDrift on.
+// The abilities that concern an adopted guest's next start.
 const (
 	// CanStart is lacked by a guest that might start on another's disk. novaplan doesn't start it once it is off.
 	CanStart Ability = "be started once it is off"
@@ -32,7 +32,7 @@ func IsKernelName(device string) bool { return kernelName().MatchString(device) 
 // StartObstacles returns those of an adopted guest's obstacles that concern its next start, the gravest first. A port
 // of Neutron is none if a start plugs the interface into another network.
 func (st State) StartObstacles(in *Instance, all Obstacles) (found Obstacles) {
-	if len(all) == 0 || st.Level > 0 && st.Level < LevelDrift {
+	if len(all) == 0 {
 		return nil
 	}
 	for _, ability := range StartAbilities() {

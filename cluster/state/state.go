@@ -24,7 +24,7 @@ type State struct {
 	Fleet     string
 	Index     uint64    // of the last entry applied
 	Term      uint64    // raft term of the last entry applied
-	Epoch     uint64    // the last epoch that worked on hosts, from LevelEpochs on; see WorkedIn
+	Epoch     uint64    // the last epoch that worked on hosts; a host that has seen a later one is ahead
 	Time      time.Time // replicated time, in UTC; see advance
 	ClockJump time.Time // time of the last jump over MaxClockJump, if any; purges wait a day after it
 	// TurnedFrom are the times that Time was turned back from, each until it is reached again.
@@ -45,7 +45,7 @@ type State struct {
 	Backups    Map[*Backup]       // by ID
 	Shelved    Map[*Shelved]      // by instance address
 	Lives      Map[uint32]        // incarnations used so far, by instance address
-	Forgotten  Map[uint64]        // last generations of the guests that were given back, by UUID; from LevelIdentity on
+	Forgotten  Map[uint64]        // last generations of the guests that were given back, by UUID
 	History    Map[*Event]        // by sequence, bounded
 	Tokens     Map[*Token]        // by id
 	Sessions   Map[*Session]      // of browsers, and one-time links, by id
@@ -56,7 +56,7 @@ type State struct {
 	Roll       *Roll              // nil unless one is in progress
 	Site       *Site              // nil unless the site is shut down, or comes back from an outage
 	Settings   Settings
-	// HistoryParts is keyed by tenant and part. It is kept from LevelTeams on.
+	// HistoryParts is keyed by tenant and part.
 	HistoryParts Map[*HistoryPart]
 	// Receivers is keyed by the name of a notify block.
 	Receivers Map[*Receiver]
@@ -64,26 +64,26 @@ type State struct {
 	ConfigBlocks Map[*ConfigBlock]
 	// PoolManagers is keyed by the path of a pool.
 	PoolManagers Map[*PoolManager]
-	// PoolIdentities is keyed by the clean path of a pool. It needs LevelFailover.
+	// PoolIdentities is keyed by the clean path of a pool.
 	PoolIdentities Map[*PoolIdentity]
-	// Replicas is keyed by the UUID of the instance. It needs LevelDrift.
+	// Replicas is keyed by the UUID of the instance.
 	Replicas Map[*Replica]
-	// Awaited has the addresses of the instances and volumes that a restore of a lost site has looked for, and that have
-	// not been created since, each with the index of that approval. It needs LevelFailover.
+	// Awaited has the addresses of the instances and volumes that a restore of a lost site has looked for, and that
+	// have not been created since, each with the index of that approval.
 	Awaited Map[uint64]
 	// StoppedDisks has the stops that bind a tenant, by the UUIDs of the guests and volumes whose data they keep from
-	// booting. It needs LevelDefaults.
+	// booting. It needs levelDefaults.
 	StoppedDisks Map[*RecordedStop]
 	// Firmware is keyed by Firmware.Key.
 	Firmware Map[*Firmware]
 	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]
-	// Authority is nil if the servers' certificates are made by hand. It and the next three need LevelRealSize.
+	// Authority is nil if the servers' certificates are made by hand.
 	Authority  *Authority
 	Enrolled   Map[*Enrolled]  // by series
 	JoinTokens Map[*JoinToken] // by id
 	HostKeys   Map[string]     // public SSH keys, one in each line, by HostKeys.Host
-	// Departures counts the hosts that have left the fleet, from LevelDefaults on. Each may have kept its key, so the
+	// Departures counts the hosts that have left the fleet, from levelDefaults on. Each may have kept its key, so the
 	// authority that certifies hosts changes with this number.
 	Departures uint64
 	// Restoration is nil unless stacks are held after a restore.
@@ -113,11 +113,11 @@ type Revision struct {
 	// API is set if the revision gave the stack to the API. It has no chunks: the stack's objects are its spec.
 	API bool `json:"api,omitempty"`
 	// DefaultGroup is set if clients' servers get the security group "default" from the start. A stack that the API
-	// has owned since before LevelTeams lacks it, and so keeps its traffic.
+	// has owned since before levelTeams lacks it, and so keeps its traffic.
 	DefaultGroup bool `json:"default_group,omitempty"`
-	// ListsOutputs is set from LevelRealSize on. The folder of an older revision may have had outputs that it lacks.
+	// ListsOutputs is set from levelRealSize on. The folder of an older revision may have had outputs that it lacks.
 	ListsOutputs bool `json:"lists_outputs,omitempty"`
-	// These need LevelRealSize. Latest describes later files that had the same spec; see NoteCommit.
+	// Latest describes later files that had the same spec; see NoteCommit.
 	Provenance *Provenance `json:"provenance,omitempty"`
 	Latest     *Provenance `json:"latest,omitempty"`
 	Tip        *Tip        `json:"tip,omitempty"`
@@ -142,15 +142,15 @@ type Host struct {
 	// Gone is set if an operator declared the host permanently off or free of this fleet's guests, and it has not been
 	// read since.
 	Gone bool `json:"gone,omitempty"`
-	// AnsweredAt is the URI, without its password, at which the inventory was read. It needs LevelRealSize.
+	// AnsweredAt is the URI, without its password, at which the inventory was read.
 	AnsweredAt string `json:"answered_at,omitempty"`
-	// Boot is the ID of the boot in which the host was last seen, or "" if that is unknown. It needs LevelFailover.
+	// Boot is the ID of the boot in which the host was last seen, or "" if that is unknown.
 	Boot string `json:"boot,omitempty"`
 	// NoAutostart is set if an operator has stated that the fenced host can't start its guests again. It ends with the
-	// fencing, and needs LevelFailover.
+	// fencing.
 	NoAutostart bool `json:"no_autostart,omitempty"`
 	// CheckedBoot is the ID of the last boot in which the host's strays were looked for; see Instance.Stray. It needs
-	// LevelDefaults.
+	// levelDefaults.
 	CheckedBoot string `json:"checked_boot,omitempty"`
 	// Deleting lists the paths of files whose deletion may still arrive at the host; see Deletion.
 	Deleting []string `json:"deleting,omitempty"`
@@ -159,10 +159,10 @@ type Host struct {
 	Used         Usage `json:"used"` // of our instances, in-flight operations counted at both ends
 	// Left is the block of a host that left a list and is not released yet; see Block.
 	Left *spec.Host `json:"left,omitempty"`
-	// Fencing is nil while the host is up; see FencingOf. Like FenceChecks, it needs LevelTeams.
+	// Fencing is nil while the host is up; see FencingOf.
 	Fencing     *Fencing     `json:"fencing,omitempty"`
 	FenceChecks []FenceCheck `json:"fence_checks,omitempty"` // see FenceDevices
-	Ceph        []CephClient `json:"ceph,omitempty"`         // needs LevelTeams
+	Ceph        []CephClient `json:"ceph,omitempty"`
 }
 
 // Inventory holds the observed resources and capabilities of a host. It is recorded when it changes.
@@ -183,7 +183,7 @@ type Inventory struct {
 	Foreign      Usage             `json:"foreign"`            // domains that are not ours
 	Owner        string            `json:"owner,omitempty"`    // cluster id of the claim found there, "" none
 	Verdict      string            `json:"verdict,omitempty"`  // why nothing can be placed there, "" if it can
-	// Topology is only read in a fleet that assigns hardware. It needs LevelTeams.
+	// Topology is only read in a fleet that assigns hardware.
 	Topology *hardware.Topology `json:"topology,omitempty"`
 }
 
@@ -232,7 +232,7 @@ type Instance struct {
 	Domain      string        `json:"domain"`        // libvirt name
 	Name        string        `json:"name"`          // host name in the guest
 	// Stray is set while it is Frozen because libvirt's autostart may have started it on other files than those of its
-	// share. Only resolve ends that. It needs LevelDefaults.
+	// share. Only resolve ends that. It needs levelDefaults.
 	Stray bool         `json:"stray,omitempty"`
 	Host  spec.Address `json:"host"` // during a migration, the source
 	Size  Size         `json:"size"` // as built
@@ -243,13 +243,13 @@ type Instance struct {
 	ImageDigest   string       `json:"image_digest,omitempty"`   // "sha256:..." of the image's content
 	ImageSource   string       `json:"image_source,omitempty"`   // where the image came from, as the spec said
 	ImageChecksum string       `json:"image_checksum,omitempty"` // the checksum in the spec, if any
-	// ImageWritten is the image's spec.Image.Wording, from LevelContent on.
+	// ImageWritten is the image's spec.Image.Wording.
 	ImageWritten string `json:"image_written,omitempty"`
 	// ImageProperties preserves the properties of an image that left the spec, so that the virtual hardware stays the
 	// same.
 	ImageProperties map[string]string `json:"image_properties,omitempty"`
 	// KeepsProperties is set if ImageProperties hold whatever the block of Image says, because they are those of the
-	// root disk. Like RootOrigin, it needs LevelRealSize.
+	// root disk.
 	KeepsProperties bool       `json:"keeps_properties,omitempty"`
 	RootOrigin      RootOrigin `json:"root_origin,omitempty"`
 	// BootImage is set if the instance boots from a volume. It is the volume's Image, or else empty.
@@ -279,38 +279,37 @@ type Instance struct {
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
 	// Setup is nil unless the block has CD-ROMs, a boot order, properties or a patch, or the flavor limits I/O.
 	Setup *Setup `json:"setup,omitempty"`
-	// MovesDespite is spec.Instance.MovesDespite of its block. It needs LevelFailover.
+	// MovesDespite is spec.Instance.MovesDespite of its block.
 	MovesDespite []string `json:"moves_despite,omitempty"`
 	// Found is set if the guest was adopted.
 	Found *Found `json:"found,omitempty"`
-	// Autostart is set if an adopted guest had libvirt's autostart until it moved. It needs LevelIdentity.
-	// From LevelDrift on, it is also set while a guest that novaplan built is known to have that.
+	// Autostart is set if an adopted guest had libvirt's autostart until it moved. It is also set while a guest that
+	// novaplan built is known to have that.
 	Autostart bool `json:"autostart,omitempty"`
 	// AskedAutostart is set once its block has autostart, until the block lacks that and the domain was seen without
-	// it. It needs LevelFailover.
+	// it.
 	AskedAutostart bool `json:"asked_autostart,omitempty"`
 	// StaleDrive is set if its host was fenced during a rewire, so that the config drive may be half written or have
 	// addresses that the instance never got. A PutBack that fails may have left it empty. Each start rewrites it, until
-	// a rewire succeeds. It needs LevelTeams.
+	// a rewire succeeds.
 	StaleDrive bool `json:"stale_drive,omitempty"`
-	// NetworkEdited is the revision that edited one of its networks, until its config drive has been written anew. It
-	// needs LevelFailover.
+	// NetworkEdited is the revision that edited one of its networks, until its config drive has been written anew.
 	NetworkEdited uint64 `json:"network_edited,omitempty"`
-	// Assignment is the CPUs, NUMA cells, huge pages and PCI devices that it holds on Host. It needs LevelTeams.
+	// Assignment is the CPUs, NUMA cells, huge pages and PCI devices that it holds on Host.
 	Assignment *hardware.Assignment `json:"assignment,omitempty"`
-	// FirstBoot is nil if it is unknown, as for adopted guests. It needs LevelRealSize.
+	// FirstBoot is nil if it is unknown, as for adopted guests.
 	FirstBoot *FirstBoot `json:"first_boot,omitempty"`
-	// DeliveredKey is nil until a DeliverKey has run. It needs LevelFailover.
+	// DeliveredKey is nil until a DeliverKey has run.
 	DeliveredKey *DeliveredKey `json:"delivered_key,omitempty"`
-	// Setback is set if the guest didn't get ready. It needs LevelRealSize.
+	// Setback is set if the guest didn't get ready.
 	Setback *Setback `json:"setback,omitempty"`
-	// HardwareVersion never changes. It needs LevelRealSize.
+	// HardwareVersion never changes.
 	HardwareVersion HardwareVersion `json:"hardware_version,omitempty"`
-	// ComputerName is the host name that a Windows guest is told in place of Name, or "". It needs LevelDrift.
+	// ComputerName is the host name that a Windows guest is told in place of Name, or "".
 	ComputerName string `json:"computer_name,omitempty"`
-	// RestoredIn is the cluster that has created it from another fleet's backup, or "". It needs LevelDrift.
+	// RestoredIn is the cluster that has created it from another fleet's backup, or "".
 	RestoredIn string `json:"restored_in,omitempty"`
-	// Layers are the overlays that a migration onto its replica has not merged yet. They need LevelDrift.
+	// Layers are the overlays that a migration onto its replica has not merged yet.
 	Layers []Layer `json:"layers,omitempty"`
 	// PCI has the addresses of its devices as a driver has reported them, or nil. Only NotePCI changes it.
 	PCI map[string]string `json:"pci,omitempty"`
@@ -327,7 +326,7 @@ type Size struct {
 	SwapMiB      int64 `json:"swap_mib,omitempty"`
 	RescueMiB    int64 `json:"rescue_mib,omitempty"` // while it is rescued
 	KeptMiB      int64 `json:"kept_mib,omitempty"`   // while a resize waits to be confirmed
-	// PinnedVCPUs and HugeMiB are the parts of VCPUs and MemoryMiB that an assignment provides. They need LevelTeams.
+	// PinnedVCPUs and HugeMiB are the parts of VCPUs and MemoryMiB that an assignment provides.
 	PinnedVCPUs int   `json:"pinned_vcpus,omitempty"`
 	HugeMiB     int64 `json:"huge_mib,omitempty"`
 }
@@ -384,8 +383,7 @@ type Disk struct {
 	Bytes  int64    `json:"bytes"`           // virtual size
 	CDROM  bool     `json:"cdrom,omitempty"` // attached as a CD-ROM
 	Volume Attached `json:"volume,omitzero"` // set if Role is DiskVolume
-	// Layout is set if a config drive is of the type spec.Ignition, or of one that was chosen for the guest's system. It
-	// needs LevelRealSize.
+	// Layout is set if a config drive is of the type spec.Ignition, or of one that was chosen for the guest's system.
 	Layout spec.ConfigDriveType `json:"layout,omitempty"`
 	// Pool is set if a disk other than a volume is not in its instance's pool; see Instance.PoolOf.
 	Pool Pool `json:"pool,omitzero"`
@@ -395,7 +393,7 @@ type Disk struct {
 	// disk, a block device or an RBD image outside the declared pools. It is never deleted.
 	Borrowed bool `json:"borrowed,omitempty"`
 	// FirstPath is the path that an adopted guest's disk had before a restore or a move first gave it another. A backup
-	// finds the disk by it. It needs LevelIdentity.
+	// finds the disk by it.
 	FirstPath string `json:"first_path,omitempty"`
 }
 
@@ -415,10 +413,9 @@ type NIC struct {
 	// Strict is set if the filter drops all of spec.Allowances that Allow doesn't list, separated by spaces.
 	Strict bool   `json:"strict,omitempty"`
 	Allow  string `json:"allow,omitempty"`
-	// SegmentationID is that of its network. The NIC holds the VLAN even without the block, as after a takeover. It
-	// needs LevelTeams.
+	// SegmentationID is that of its network. The NIC holds the VLAN even without the block, as after a takeover.
 	SegmentationID int `json:"segmentation_id,omitempty"`
-	// Slot is that of its block. It needs LevelDrift.
+	// Slot is that of its block.
 	Slot int `json:"slot,omitempty"`
 }
 
@@ -442,23 +439,23 @@ type Trash struct {
 	Was    *Instance `json:"was,omitempty"`
 	Volume *Volume   `json:"volume,omitempty"` // like Was, for a volume
 	Purged *Word     `json:"purged,omitempty"` // a user's confirmation to delete it before Expires
-	// Object is the server that a client has deleted. It needs LevelClients.
+	// Object is the server that a client has deleted.
 	Object *Object `json:"object,omitempty"`
-	// Identities are those of the found disks, whose names may be used again by others. They need LevelIdentity.
+	// Identities are those of the found disks, whose names may be used again by others.
 	Identities []FileIdentity `json:"identities,omitempty"`
-	// Parts is the number of entries that the same restore or revert has made. It needs LevelIdentity.
+	// Parts is the number of entries that the same restore or revert has made.
 	Parts int `json:"parts,omitempty"`
-	// PoolLost is set if a recovery left the disk in a pool that couldn't be read. It needs LevelRealSize.
+	// PoolLost is set if a recovery left the disk in a pool that couldn't be read.
 	PoolLost bool `json:"pool_lost,omitempty"`
-	// RestoredOver is the UUID of the unattached volume that had the disk until a restore. It needs LevelRealSize.
+	// RestoredOver is the UUID of the unattached volume that had the disk until a restore.
 	RestoredOver string `json:"restored_over,omitempty"`
-	// Destroyed is set if the entry comes from a destroy, and not from the removal of a block. It needs LevelRealSize.
+	// Destroyed is set if the entry comes from a destroy, and not from the removal of a block.
 	Destroyed bool `json:"destroyed,omitempty"`
-	// Layers are those that a move onto a replica had laid over its disks, the latest last. Disks ends with their files.
-	// They need LevelDrift.
+	// Layers are those that a move onto a replica had laid over its disks, the latest last. Disks ends with their
+	// files.
 	Layers []Layer `json:"layers,omitempty"`
-	// Newer is set if the guest went on with older disks after its host had died, so that the entry may have writes that
-	// exist nowhere else. It needs LevelFailover.
+	// Newer is set if the guest went on with older disks after its host had died, so that the entry may have writes
+	// that exist nowhere else.
 	Newer bool `json:"newer,omitempty"`
 }
 
@@ -472,8 +469,8 @@ type Event struct {
 	Message string       `json:"message"`
 	By      string       `json:"by,omitempty"`
 	Request string       `json:"request,omitempty"`
-	From    string       `json:"from,omitempty"`    // origin of the request: an address, a socket or a folder
-	Tenant  string       `json:"tenant,omitempty"`  // whom an event without an address concerns; see Owner
-	Outcome EventOutcome `json:"outcome,omitempty"` // from LevelTeams on
-	Routine Routine      `json:"routine,omitempty"` // from LevelDrift on
+	From    string       `json:"from,omitempty"`   // origin of the request: an address, a socket or a folder
+	Tenant  string       `json:"tenant,omitempty"` // whom an event without an address concerns; see Owner
+	Outcome EventOutcome `json:"outcome,omitempty"`
+	Routine Routine      `json:"routine,omitempty"`
 }

@@ -13,15 +13,14 @@ import (
 )
 
 // RecordedStop is an operator's decision that a guest stays off, although its block wants it on. It lasts until
-// somebody starts the guest or its block says "stopped" too. It needs LevelDrift, and from LevelFailover on it comes
-// back from the trash with its guest.
+// somebody starts the guest or its block says "stopped" too. It comes back from the trash with its guest.
 type RecordedStop struct {
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
 	Hard   bool      `json:"hard,omitempty"` // the guest isn't asked to shut down
 	// Fleet is set if a credential of the whole fleet has stopped a tenant's guest, or a locked one. No lock hinders
-	// such a stop; see also StopBindsTenant. It needs LevelFailover.
+	// such a stop; see also StopBindsTenant.
 	Fleet bool `json:"fleet,omitempty"`
 }
 
@@ -119,9 +118,9 @@ func (st State) RecordedStops() (all []*Instance) {
 // setStops records and lifts stops. origin has the fields of their events that say who asked.
 func (t *transition) setStops(all []SetStop, origin Event) *Refusal {
 	for _, c := range all {
-		level := LevelDrift
+		level := levelDrift
 		if c.Fleet {
-			level = LevelFailover
+			level = levelFailover
 		}
 		if refused := t.requireLevel(level); refused != nil {
 			return refused
@@ -168,7 +167,7 @@ func (st State) isStoppedBySpec(a spec.Address) bool {
 
 // endAgreedStops follows a new spec. Once a block says "stopped" too, it is the block that decides again.
 func (t *transition) endAgreedStops() {
-	if t.Level < LevelDrift {
+	if t.Level < levelDrift {
 		return
 	}
 	for _, in := range t.RecordedStops() {
@@ -181,7 +180,7 @@ func (t *transition) endAgreedStops() {
 // stopAfterCreate returns the stop of the instance that op brings into the record. Shelving and the trash
 // preserve one, and one that binds a tenant also passes to a successor.
 func (t *transition) stopAfterCreate(op *Operation) *RecordedStop {
-	returns := op.Kind == Unshelve || op.Kind == Undelete && t.Level >= LevelFailover
+	returns := op.Kind == Unshelve || op.Kind == Undelete && t.Level >= levelFailover
 	if op.Build.StopBindsTenant() || returns && !t.isStoppedBySpec(op.Instance) {
 		return op.Build.RecordedStop
 	}
@@ -200,7 +199,7 @@ func (t *transition) liftStopForClient(c *PutObjects, a spec.Address) *Refusal {
 // withCurrentHost returns a pending stop with the host that its guest is on now, if the guest is to be off wherever it
 // is. The stop may have waited for a migration, which can end on either host.
 func (t *transition) withCurrentHost(op *Operation) *Operation {
-	if op.Action != Stop || t.Level < LevelDrift {
+	if op.Action != Stop || t.Level < levelDrift {
 		return op
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && (in.RecordedStop != nil || t.isStoppedBySpec(in.Address)) {

@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// From LevelDefaults on, a stop that binds a tenant follows the guest's disks, also into their copies. A guest that is
+// From levelDefaults on, a stop that binds a tenant follows the guest's disks, also into their copies. A guest that is
 // to boot from them gets the stop too. They may still be attached to a guest that has a system of its own.
 
 // stopOn returns the stop that holds the data with a key, or nil; see dataKeys.
@@ -90,7 +90,7 @@ func (st State) stopOnSource(a spec.Address, visited ...spec.Address) *RecordedS
 // StopOnSystemOf returns the stop that holds what a block's new guest would boot from, or nil. A guest without a system
 // of its own may boot from any of its volumes.
 func (st State) StopOnSystemOf(want *spec.Instance) *RecordedStop {
-	if st.Level < LevelDefaults || want.Address.Tenant() == "" {
+	if st.Level < levelDefaults || want.Address.Tenant() == "" {
 		return nil
 	}
 	stop := st.stopOnSource(want.Image)
@@ -135,7 +135,7 @@ func (st State) StopPassedBy(op *Operation) (stop *RecordedStop, isInherited boo
 	if op.Action == Create {
 		in = op.Build
 	}
-	if st.Level < LevelDefaults || in == nil || op.Instance.Tenant() == "" || in.StopBindsTenant() {
+	if st.Level < levelDefaults || in == nil || op.Instance.Tenant() == "" || in.StopBindsTenant() {
 		return nil, false
 	}
 	return st.stopOnArrivingDisks(op, in), in.Stopped && op.Action != Rescue
@@ -150,7 +150,7 @@ func (t *transition) checkStoppedDisks(op *Operation) *Refusal {
 
 // passStop follows the start of an operation. passed is its result of StopPassedBy from before.
 func (t *transition) passStop(op *Operation, passed *RecordedStop) {
-	if t.Level < LevelDefaults || op.Subject().Tenant() == "" {
+	if t.Level < levelDefaults || op.Subject().Tenant() == "" {
 		return
 	}
 	in, _ := t.Instances.Get(string(op.Instance))

@@ -6,6 +6,11 @@ import "github.com/novaplan/novaplan/spec"
 const StrayReason = "autostart has started it while its share may have been missing, " +
 	"so it may have written to old files under the mount point"
 
+// MayStray reports whether libvirt may have started a guest by itself, and the record could freeze it as a stray.
+func (st State) MayStray(in *Instance) bool {
+	return st.Level >= levelDefaults && in.Phase == Active && in.HasAutostart()
+}
+
 // NoteCheckedBoot records that a host has its shares in one of its boots, and that its strays are frozen.
 type NoteCheckedBoot struct {
 	Host spec.Address `json:"host"`
@@ -13,7 +18,7 @@ type NoteCheckedBoot struct {
 }
 
 func (t *transition) noteCheckedBoot(c *NoteCheckedBoot) *Refusal {
-	if refused := t.requireLevel(LevelDefaults); refused != nil {
+	if refused := t.requireLevel(levelDefaults); refused != nil {
 		return refused
 	}
 	if _, ok := t.Hosts.Get(string(c.Host)); !ok {

@@ -9,7 +9,7 @@ import (
 // exerciseSplitRestart shuts a guest down ahead of its restart, which holds up another of its block, and freezes a stray.
 func exerciseSplitRestart(t *testing.T) *machine {
 	m := machineWithSpec(t, fleet(1, 2))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDefaults}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDefaults}})
 	s := fleet(1, 2)
 	s.Instances[0].Devices = []spec.Device{
 		{Name: "stick", USB: "10c4:ea60", Port: "1-2"}, {Name: "raw", Disk: "/dev/disk/by-id/x", SectorSize: 4096},

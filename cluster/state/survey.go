@@ -21,9 +21,6 @@ type Survey struct {
 }
 
 func (t *transition) survey(c *Survey) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	for _, a := range c.Unread {
 		if a == "" {
 			return refuse(Invalid, "a survey of no host")
@@ -45,19 +42,11 @@ func (t *transition) survey(c *Survey) *Refusal {
 	return nil
 }
 
-// recordGoneHosts records the hosts in c.Gone. Below LevelEpochs they count as read instead.
+// recordGoneHosts records the hosts in c.Gone.
 func (t *transition) recordGoneHosts(c *Survey) {
 	message := "%s was declared permanently off, or free of this fleet's guests"
-	if t.Level < LevelTeams { // Older members must record the same text.
+	if t.Level < levelTeams { // Older members must record the same text.
 		message = "%s is said to be off for good, or to hold none of our guests"
-	}
-	if t.Level < LevelEpochs {
-		gone := t.markRead(c.Gone)
-		t.addSurveyEvent(c, gone, message)
-		for _, a := range gone {
-			t.forgetGoneHost(a)
-		}
-		return
 	}
 	gone := t.markGone(c.Gone)
 	t.addSurveyEvent(c, gone, message)
@@ -123,14 +112,6 @@ func (t *transition) markGone(hosts []spec.Address) (changed []spec.Address) {
 		changed = append(changed, address)
 	}
 	return changed
-}
-
-// forgetGoneHost drops a gone host that left the spec and is not claimed. An incomplete record keeps it, as the only
-// evidence that the host is gone.
-func (t *transition) forgetGoneHost(address spec.Address) {
-	if h, ok := t.Hosts.Get(string(address)); ok && !h.Claimed && !t.Incomplete {
-		t.forgetHost(address)
-	}
 }
 
 // Unread returns, in address order, the hosts whose contents have not been read since the record was restored or

@@ -15,7 +15,7 @@ func TestSurvey(t *testing.T) {
 		}
 		return names
 	}
-	m := machineAtLevelServed(t, 3, 0)
+	m := machineWithSpec(t, fleet(3, 0))
 	m.must(Command{Survey: &Survey{Unread: []spec.Address{h0, h1, "host.left"}, By: "ops"}})
 	if got := unread(m); got != "h0 h1 left " {
 		t.Errorf("unread: %q", got)
@@ -56,7 +56,6 @@ func TestGoneHolds(t *testing.T) {
 	}
 	claimed := func() *machine {
 		m := machineWithSpec(t, fleet(2, 0))
-		m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 		h := host(m)
 		m.must(Command{SetInventory: &SetInventory{Host: h0, Name: h.Name, Inventory: h.Inventory, Claimed: true}})
 		return m
@@ -91,7 +90,6 @@ func TestGoneHolds(t *testing.T) {
 // ended.
 func TestGoneHost(t *testing.T) {
 	m := machineWithSpec(t, fleet(2, 0))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 	h, _ := m.st.Hosts.Get(string(h1))
 	m.must(Command{SetInventory: &SetInventory{Host: h1, Name: h.Name, Inventory: h.Inventory, Claimed: true}})
 	m.approve(fleet(1, 0), Operation{ID: "9-1", Action: Unclaim, From: h1})
@@ -111,7 +109,7 @@ func TestGoneHost(t *testing.T) {
 // exerciseDepartures releases one host, and forgets another that is gone.
 func exerciseDepartures(t *testing.T) *machine {
 	m := machineWithSpec(t, fleet(3, 0))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelDefaults}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDefaults}})
 	for _, address := range []spec.Address{h1, h2} {
 		h, _ := m.st.Hosts.Get(string(address))
 		m.must(Command{SetInventory: &SetInventory{Host: address, Name: h.Name, Inventory: h.Inventory, Claimed: true}})

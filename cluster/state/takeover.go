@@ -16,7 +16,7 @@ func (in *Instance) Shelving(pool Pool, images []DiskImage, at time.Time) *Shelv
 // ShelvedBy is Shelving for the record's level.
 func (st State) ShelvedBy(op *Operation, in *Instance, images []DiskImage, at time.Time) *Shelved {
 	s := in.Shelving(op.Pool, images, at)
-	s.WantsReplica = st.Level >= LevelTeams && s.IsLocal()
+	s.WantsReplica = st.Level >= levelTeams && s.IsLocal()
 	return s
 }
 
@@ -37,11 +37,6 @@ func (c *RecordFound) Found() int { return len(c.Snapshots) + len(c.Shelved) + l
 // recordFound records instances that were found by their stamps. Each may replace an earlier incarnation whose end the
 // record missed.
 func (t *transition) recordFound(c *RecordFound) *Refusal {
-	if c.Known {
-		if refused := t.requireLevel(LevelLifecycle); refused != nil {
-			return refused
-		}
-	}
 	for i := range c.Instances {
 		in := &c.Instances[i]
 		if old, ok := t.Instances.Get(string(in.Address)); c.Known && (!ok || old.UUID != in.UUID) {
@@ -80,7 +75,7 @@ func (t *transition) recordFound(c *RecordFound) *Refusal {
 			in.Layers = old.LayersOn(in.Disks) // No stamp has them.
 		}
 		t.replaceFound(&in)
-		if t.Level >= LevelIdentity { // The record may have missed a detach.
+		if t.Level >= levelIdentity { // The record may have missed a detach.
 			t.releaseVolumes(in.Address)
 		}
 		t.recordAttachedVolumes(&in)
@@ -109,20 +104,17 @@ func (t *transition) isSameOrNewer(old, found *Instance) bool {
 	if old.UUID == found.UUID {
 		return old.Generation <= found.Generation
 	}
-	return t.Level >= LevelServed && old.Incarnation < found.Incarnation
+	return old.Incarnation < found.Incarnation
 }
 
 // checkFoundFiles validates the snapshots, volumes and shelved instances that a takeover found. The record may still
 // have a shelved instance on a host.
 func (t *transition) checkFoundFiles(c *RecordFound) *Refusal {
-	if refused := t.requireLevel(LevelFailover); refused != nil && len(c.Spared) > 0 {
+	if refused := t.requireLevel(levelFailover); refused != nil && len(c.Spared) > 0 {
 		return refused
 	}
 	if c.Found() == 0 {
 		return nil
-	}
-	if refused := t.requireLevel(LevelLifecycle); refused != nil {
-		return refused
 	}
 	for i := range c.Snapshots {
 		s := &c.Snapshots[i]
@@ -155,7 +147,7 @@ func (t *transition) checkFoundFiles(c *RecordFound) *Refusal {
 // givesWay reports whether a found volume replaces a recorded one, as its later file or its later incarnation. A
 // takeover finds one that the record has as attached only if its guest is on no host.
 func (t *transition) givesWay(old, found *Volume) bool {
-	return t.Level >= LevelIdentity && (old.Instance == "" || t.Level >= LevelFailover) && old.Incarnation <= found.Incarnation
+	return t.Level >= levelIdentity && (old.Instance == "" || t.Level >= levelFailover) && old.Incarnation <= found.Incarnation
 }
 
 // checkRestoredShelved checks that the record has no newer version of a shelved instance that a takeover found.
@@ -212,7 +204,7 @@ func (t *transition) recordFoundFiles(c *RecordFound) {
 		v.Instance, v.CreatedAt = "", t.Time
 		t.setVolume(&v)
 		t.Trash = t.Trash.Without(v.UUID)
-		if t.Level >= LevelFailover { // The file may have been a replica's.
+		if t.Level >= levelFailover { // The file may have been a replica's.
 			t.takeOutOfTrash(HostedDisk{v.Host, v.Pool, Disk{Path: v.Path}})
 		}
 		if lives, _ := t.Lives.Get(string(v.Address)); lives < v.Incarnation {

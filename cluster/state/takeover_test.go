@@ -36,7 +36,6 @@ func TestRestoreOfWhatIsInPools(t *testing.T) {
 		}
 	}
 	m.mustRefuse(NotReady, shelved("u", 1)) // a member of an older version would halt
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	m.mustRefuse(Invalid, Command{
 		Restore: &RecordFound{Shelved: []Shelved{{Instance: Instance{Address: web0, UUID: "u"}, Host: h0}}},
 	})

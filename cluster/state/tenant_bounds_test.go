@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// machineWithTeams has the tenants shop and ci, whose first events are older than LevelTeams.
+// machineWithTeams has the tenants shop and ci, whose first events are older than levelTeams.
 func machineWithTeams(t *testing.T) *machine {
 	m := exerciseStacks(t)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 	return m
 }
 

@@ -52,14 +52,14 @@ type Token struct {
 	Revoked   time.Time `json:"revoked,omitzero"`
 	By        string    `json:"by,omitempty"`         // who made it
 	RevokedBy string    `json:"revoked_by,omitempty"` // who revoked it
-	// Used is the last recorded use, from LevelContent on. For an older token, Tracked is when recording began.
+	// Used is the last recorded use. For an older token, Tracked is when recording began.
 	Used    time.Time `json:"used,omitzero"`
 	Tracked time.Time `json:"tracked,omitzero"`
 	// Tenant is the only stack that the token may see and change. Without it, the token is for the whole fleet.
 	Tenant string `json:"tenant,omitempty"`
-	// Keys are its access keys, the oldest first. They need LevelClients.
+	// Keys are its access keys, the oldest first.
 	Keys []AccessKey `json:"keys,omitempty"`
-	// Person identifies who got the token by single sign-on, which makes it a login. It needs LevelTeams.
+	// Person identifies who got the token by single sign-on, which makes it a login.
 	Person string `json:"person,omitempty"`
 }
 
@@ -83,8 +83,8 @@ type CreateToken struct {
 	By        string    `json:"by,omitempty"`
 	Request   string    `json:"request,omitempty"`
 	From      string    `json:"from,omitempty"`
-	Tenant    string    `json:"tenant,omitempty"` // needs LevelStacks
-	Person    string    `json:"person,omitempty"` // needs LevelTeams
+	Tenant    string    `json:"tenant,omitempty"`
+	Person    string    `json:"person,omitempty"`
 }
 
 // RevokeToken invalidates a token immediately.
@@ -124,9 +124,6 @@ func (t *transition) createToken(c *CreateToken) *Refusal {
 }
 
 func (t *transition) checkToken(c *CreateToken) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	_, taken := t.Tokens.Get(c.ID)
 	switch {
 	case c.Bootstrap && t.TokensBegun:
@@ -145,9 +142,6 @@ func (t *transition) checkToken(c *CreateToken) *Refusal {
 }
 
 func (t *transition) revokeToken(c *RevokeToken) *Refusal {
-	if refused := t.requireServed(); refused != nil {
-		return refused
-	}
 	old, ok := t.Tokens.Get(c.ID)
 	if !ok {
 		return refuse(Unknown, "there is no token %s", c.ID)

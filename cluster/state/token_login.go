@@ -8,7 +8,7 @@ const (
 )
 
 func (t *transition) createLogin(c *CreateToken) *Refusal {
-	if refused := t.requireLevel(LevelTeams); refused != nil {
+	if refused := t.requireLevel(levelTeams); refused != nil {
 		return refused
 	}
 	if c.Expires.IsZero() || c.Bootstrap || len(c.Person) > maxTokenName {

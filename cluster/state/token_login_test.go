@@ -14,9 +14,9 @@ func (m *machine) loginCommand(id, person string) Command {
 }
 
 func machineForLogins(t *testing.T) *machine {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	m.mustRefuse(NotReady, m.loginCommand("early", "ann"))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelTeams}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelTeams}})
 	return m
 }
 

@@ -9,7 +9,7 @@ type UseTokens struct {
 }
 
 func (t *transition) useTokens(c *UseTokens) *Refusal {
-	if refused := t.requireLevel(LevelContent); refused != nil {
+	if refused := t.requireLevel(levelContent); refused != nil {
 		return refused
 	}
 	for _, id := range c.IDs {
@@ -22,10 +22,10 @@ func (t *transition) useTokens(c *UseTokens) *Refusal {
 	return nil
 }
 
-// initTokenTracking sets Token.Tracked when the record is raised to LevelContent. Otherwise an old token that was used
+// initTokenTracking sets Token.Tracked when the record is raised to levelContent. Otherwise an old token that was used
 // yesterday would appear never to have been used.
 func (t *transition) initTokenTracking(level uint32) {
-	if t.Level >= LevelContent || level < LevelContent {
+	if t.Level >= levelContent || level < levelContent {
 		return
 	}
 	t.Tokens = rebuildMap(t.Tokens, func(token *Token) string {
@@ -34,11 +34,9 @@ func (t *transition) initTokenTracking(level uint32) {
 	})
 }
 
-// IdleSince returns the time since which a token has no recorded use. It is zero below LevelContent.
+// IdleSince returns the time since which a token has no recorded use.
 func (st State) IdleSince(token *Token) time.Time {
 	switch {
-	case st.Level < LevelContent:
-		return time.Time{}
 	case !token.Used.IsZero():
 		return token.Used
 	case !token.Tracked.IsZero():

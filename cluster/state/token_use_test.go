@@ -6,7 +6,7 @@ import (
 )
 
 func TestTokensAreIdleOnlySinceUsesAreRecorded(t *testing.T) {
-	m := machineAtLevelServed(t, 1, 0)
+	m := machineWithSpec(t, fleet(1, 0))
 	m.must(Command{CreateToken: createTokenCommand("aa", Viewer)})
 	idleSince := func(want time.Time) {
 		t.Helper()
@@ -19,7 +19,7 @@ func TestTokensAreIdleOnlySinceUsesAreRecorded(t *testing.T) {
 	m.mustRefuse(NotReady, use)
 	m.mustRefuse(NotReady, Command{SetSettings: &SetSettings{Settings: Settings{TokenLifetime: time.Hour}}})
 	idleSince(time.Time{})
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelContent}})
 	idleSince(m.st.Time)
 	events := m.st.LastEvent
 	m.must(use)

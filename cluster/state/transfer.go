@@ -12,7 +12,7 @@ import (
 )
 
 // Transfer is an adopted guest that leaves the host stack's folder and becomes a server of a stack that the API owns.
-// It keeps its UUID, which is the server's id. Transfers need LevelRealSize.
+// It keeps its UUID, which is the server's id.
 type Transfer struct {
 	From, To spec.Address
 	Source   spec.Source // of the removed block that asks for it
@@ -25,7 +25,7 @@ const taskTransfer = "updating"
 func (st State) Transfers(part *spec.Spec) (all []Transfer) {
 	var kept map[spec.Address]bool
 	for _, r := range part.Removed {
-		if r.ToStack == "" || r.CheckToStack() != nil || part.Tenant || st.Level < LevelRealSize {
+		if r.ToStack == "" || r.CheckToStack() != nil || part.Tenant || st.Level < levelRealSize {
 			continue
 		}
 		if kept == nil {

@@ -92,9 +92,6 @@ func (trash *Trash) containsAny(host spec.Address, pool Pool, disks []Disk) bool
 
 // removeFromTrash drops the trash entries with disks that a takeover found in use, or labelled as in use.
 func (t *transition) removeFromTrash(host spec.Address, pool Pool, disks []Disk) {
-	if t.Level < LevelLifecycle {
-		return
-	}
 	for id, trash := range t.Trash.All() {
 		if trash.containsAny(host, pool, disks) {
 			t.Trash = t.Trash.Without(id)
@@ -106,7 +103,7 @@ func (t *transition) removeFromTrash(host spec.Address, pool Pool, disks []Disk)
 // the trash, and a late migration may still arrive on them.
 func (t *transition) reclaimDisks(address spec.Address) {
 	in, ok := t.Instances.Get(string(address))
-	if !ok || t.Level < LevelRealSize {
+	if !ok || t.Level < levelRealSize {
 		return
 	}
 	for id, trash := range t.Trash.Prefix(in.UUID + "-") {
@@ -120,7 +117,7 @@ func (t *transition) reclaimDisks(address spec.Address) {
 // markTrashSucceeded marks the trash entries at whose addresses ops create new instances or volumes. If such a create
 // fails, its retry needs no second approval.
 func (t *transition) markTrashSucceeded(ops []Operation) {
-	if t.Trash.Len() == 0 || t.Level < LevelLifecycle {
+	if t.Trash.Len() == 0 {
 		return
 	}
 	created := map[spec.Address]bool{}
@@ -136,9 +133,7 @@ func (t *transition) markTrashSucceeded(ops []Operation) {
 
 // doubtTrash marks all trash of a restored record as possibly in use again, until its pool has been read.
 func (t *transition) doubtTrash() {
-	if t.Level >= LevelLifecycle {
-		t.editTrashFlags(func(trash *Trash) { trash.Doubted = true })
-	}
+	t.editTrashFlags(func(trash *Trash) { trash.Doubted = true })
 }
 
 // trustTrash clears Doubted on the entries in the given pools, which are named by PoolKey.
@@ -171,7 +166,7 @@ func (t *transition) purge(c *Purge) *Refusal {
 		trash, ok := t.Trash.Get(id)
 		return ok && trash.Purged == nil
 	})
-	if t.purgesSuspended() && !(confirmed && t.Level >= LevelContent) {
+	if t.purgesSuspended() && !(confirmed && t.Level >= levelContent) {
 		return refuse(NotReady, "a clock jumped at %s: nothing is deleted for %s",
 			t.ClockJump.Format("2006-01-02 15:04:05"), purgeDelayAfterJump)
 	}
@@ -186,11 +181,11 @@ func (t *transition) purge(c *Purge) *Refusal {
 		if trash, ok := t.Trash.Get(id); ok {
 			t.Trash = t.Trash.Without(id)
 			e := trash.deletionEvent()
-			if len(c.Spared) > 0 && t.Level >= LevelIdentity {
+			if len(c.Spared) > 0 && t.Level >= levelIdentity {
 				e.Message += ", except for files that were changed or replaced in the trash: " + strings.Join(c.Spared, ", ")
 				e.Routine = ""
 			}
-			if c.Abandoned && t.Level >= LevelRealSize {
+			if c.Abandoned && t.Level >= levelRealSize {
 				e.Message = "disks of " + trash.UUID + " forgotten; their files stay on " + string(trash.Host)
 				if trash.IsReplica() {
 					e.Message = trash.eventSubject() + " forgotten; they stay there"

@@ -47,7 +47,7 @@ func (t *transition) trashDisks(op *Operation, in *Instance, disks []Disk) {
 // fenced host. The instance does not use them, and they cannot be deleted now.
 func (t *transition) trashPartialExchange(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
-	copied := t.Level >= LevelIdentity && op.Kind == Rebuilt && op.hasStep(StepCopied)
+	copied := t.Level >= levelIdentity && op.Kind == Rebuilt && op.hasStep(StepCopied)
 	if !ok || op.Build == nil || !op.hasStep("disks") && !copied {
 		return
 	}
@@ -57,7 +57,7 @@ func (t *transition) trashPartialExchange(op *Operation) {
 	isNew := func(d Disk) bool {
 		return !slices.ContainsFunc(in.Disks, func(has Disk) bool { return has.Path == d.Path })
 	}
-	if t.Level < LevelIdentity {
+	if t.Level < levelIdentity {
 		t.trashDisks(op, in,
 			slices.DeleteFunc(slices.Clone(op.Build.Disks), func(d Disk) bool { return d.IsVolume() || !isNew(d) }))
 		return
@@ -75,7 +75,7 @@ func (t *transition) trashPartialExchange(op *Operation) {
 func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	disks = t.holdOnlyCopies(op, disks)
 	in, ok := t.Instances.Get(string(op.Instance))
-	moves := op.Action == MoveDisks && t.Level >= LevelTeams
+	moves := op.Action == MoveDisks && t.Level >= levelTeams
 	if v := op.Volume; !ok && v != nil && (op.Kind == OfDisks || op.Backup != nil || moves) {
 		lone := &Instance{Address: v.Address, Host: op.reservationHost(), Pool: v.Pool, TrashRetention: v.TrashRetention}
 		if moves {
@@ -96,7 +96,7 @@ func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	case Shelve: // its images have a pool of their own
 		there.Pool = op.Pool
 	}
-	if !there.Pool.Traits().Files || op.Action.ExchangesDisks() && t.Level >= LevelTeams { // They lie in several pools.
+	if !there.Pool.Traits().Files || op.Action.ExchangesDisks() && t.Level >= levelTeams { // They lie in several pools.
 		there.Disks = disks
 		t.trashByPool(op, &there, in.TrashRetention, func(Disk) bool { return true })
 		return

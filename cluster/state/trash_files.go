@@ -10,7 +10,7 @@ import (
 )
 
 // TrashFile moves a file to the trash that an open operation would otherwise delete, because a guest may have written
-// to it or another domain uses it. The command needs LevelIdentity.
+// to it or another domain uses it.
 type TrashFile struct {
 	Operation string       `json:"operation"`
 	Epoch     uint64       `json:"epoch"`
@@ -27,7 +27,7 @@ type FileIdentity struct {
 	Modified int64  `json:"modified"` // its mtime in nanoseconds, by the clock of its storage
 }
 
-// IdentifyTrash records the identities of files in the trash. It never replaces one. The command needs LevelIdentity.
+// IdentifyTrash records the identities of files in the trash. It never replaces one.
 type IdentifyTrash struct {
 	Trash string         `json:"trash"`
 	Files []FileIdentity `json:"files"`
@@ -43,7 +43,7 @@ func (trash *Trash) IdentityOf(file string) (FileIdentity, bool) {
 }
 
 func (t *transition) identifyTrash(c *IdentifyTrash) *Refusal {
-	if refused := t.requireLevel(LevelIdentity); refused != nil {
+	if refused := t.requireLevel(levelIdentity); refused != nil {
 		return refused
 	}
 	old, ok := t.Trash.Get(c.Trash)
@@ -64,7 +64,7 @@ func (t *transition) identifyTrash(c *IdentifyTrash) *Refusal {
 // guest may have worked on them meanwhile, so they lose their identities too.
 func (t *transition) renewTrash(op *Operation) {
 	mayHaveRun := op.hasStep("define") || op.hasStep("cut")
-	if t.Level < LevelIdentity || op.Kind != Undelete && op.Kind != Rebuilt || !mayHaveRun {
+	if t.Level < levelIdentity || op.Kind != Undelete && op.Kind != Rebuilt || !mayHaveRun {
 		return
 	}
 	returning := t.ComesBack()
@@ -78,7 +78,7 @@ func (t *transition) renewTrash(op *Operation) {
 }
 
 func (t *transition) trashFile(c *TrashFile) *Refusal {
-	if refused := t.requireLevel(LevelIdentity); refused != nil {
+	if refused := t.requireLevel(levelIdentity); refused != nil {
 		return refused
 	}
 	op, refused := t.claimedOperation(c.Operation, c.Epoch, Running)
@@ -104,7 +104,7 @@ func (t *transition) trashFile(c *TrashFile) *Refusal {
 	}
 	suffix := ""
 	mayBeOnly := c.Why == OriginalUnread || host == op.To && t.MayHaveOnlyCopies(op)
-	if t.Level >= LevelRealSize && c.Disk.Role != "config" && mayBeOnly {
+	if t.Level >= levelRealSize && c.Disk.Role != "config" && mayBeOnly {
 		suffix = heldSuffix
 	}
 	for n, taken := 1, true; taken; n++ {
@@ -139,7 +139,7 @@ func (t *transition) retentionOf(in *Instance, files ...Disk) time.Duration {
 // volumeRetention returns the retention of the volume that a disk is, or 0. The disk has only the retention from when
 // the volume was attached.
 func (t *transition) volumeRetention(d Disk) time.Duration {
-	if v, ok := t.Volumes.Get(string(d.Volume.Address)); ok && v.UUID == d.Volume.UUID && t.Level >= LevelIdentity {
+	if v, ok := t.Volumes.Get(string(d.Volume.Address)); ok && v.UUID == d.Volume.UUID && t.Level >= levelIdentity {
 		return v.TrashRetention
 	}
 	return d.Volume.TrashRetention

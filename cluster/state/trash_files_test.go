@@ -7,7 +7,7 @@ import (
 
 func TestTrashWithIdentities(t *testing.T) { exerciseIdentity(t) }
 
-// exerciseIdentity runs the commands of LevelIdentity, including refused ones.
+// exerciseIdentity runs the commands of levelIdentity, including refused ones.
 func exerciseIdentity(t *testing.T) *machine {
 	m, id := machineWithTrash(t)
 	first := FileIdentity{Path: "/srv/web.qcow2", Bytes: 512, Modified: 1}
@@ -15,7 +15,7 @@ func exerciseIdentity(t *testing.T) *machine {
 		return Command{IdentifyTrash: &IdentifyTrash{Trash: id, Files: []FileIdentity{file}}}
 	}
 	m.mustRefuse(NotReady, identify(first))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelIdentity}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelIdentity}})
 	m.must(identify(first))
 	m.must(identify(FileIdentity{Path: first.Path, Modified: 2}))
 	trash, _ := m.st.Trash.Get(id)

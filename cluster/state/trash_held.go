@@ -20,7 +20,7 @@ func (trash *Trash) IsHeld() bool {
 
 // holdEarlierLosses holds the disks that guests have left on dead hosts before the record reaches a level.
 func (t *transition) holdEarlierLosses(level uint32) {
-	if t.Level >= LevelFailover || level < LevelFailover {
+	if t.Level >= levelFailover || level < levelFailover {
 		return
 	}
 	for id, old := range t.Trash.All() {
@@ -95,7 +95,7 @@ func (st State) MayHaveOnlyCopies(op *Operation) bool {
 
 // holdOnlyCopies puts a move's copies into a trash entry that never expires, and returns the other disks of left.
 func (t *transition) holdOnlyCopies(op *Operation, left []Disk) (rest []Disk) {
-	if t.Level < LevelRealSize || op.Action != MoveDisks || !t.MayHaveOnlyCopies(op) {
+	if t.Level < levelRealSize || op.Action != MoveDisks || !t.MayHaveOnlyCopies(op) {
 		return left
 	}
 	trash := &Trash{

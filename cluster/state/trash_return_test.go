@@ -95,7 +95,7 @@ func TestUnfenceRenewsNothingBelowLevelDrift(t *testing.T) {
 	m := newReplicaMachine(t)
 	m.passStages(HostFencing, HostFenced)
 	m.failOver()
-	m.st.Level = LevelDrift - 1
+	m.st.Level = levelDrift - 1
 	m.passTwoHours()
 	m.passStages(HostReturning)
 	if trash := m.revertible()[0]; !trash.Over(m.st.Time) || m.st.AwaitsHost(trash) {

@@ -9,12 +9,12 @@ import (
 )
 
 // TrashPrefix and the Trash.Name of replaced disks can take the place of a snapshot's name in a restore, which then
-// copies those disks. That needs LevelFailover.
+// copies those disks.
 const TrashPrefix = "trash."
 
 // isRestorable reports whether a restore can copy the disks of an entry.
 func (st State) isRestorable(trash *Trash) bool {
-	return st.Level >= LevelFailover && (trash.Newer || trash.Revertible()) && !trash.Doubted &&
+	return (trash.Newer || trash.Revertible()) && !trash.Doubted &&
 		(!trash.Over(st.Time) || st.AwaitsHost(trash))
 }
 

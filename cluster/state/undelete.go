@@ -10,7 +10,7 @@ const ReasonDestroy = "destroy"
 
 // isDestroy returns Trash.Destroyed for the entry that an operation makes.
 func (t *transition) isDestroy(op *Operation) bool {
-	return t.Level >= LevelRealSize && op.Reason.Code == ReasonDestroy
+	return t.Level >= levelRealSize && op.Reason.Code == ReasonDestroy
 }
 
 // prepareUndelete takes the incarnation, size and disks from the trash entry. The plan decides the host, IP addresses
@@ -28,7 +28,7 @@ func (t *transition) prepareUndelete(op *Operation) *Refusal {
 	}
 	in := *op.Build
 	in.Incarnation, in.Size, in.Pool, in.Disks = trash.Was.Incarnation, trash.Was.Size, trash.Pool, trash.Disks
-	if in.IsVolumeBacked() || t.Level >= LevelRealSize {
+	if in.IsVolumeBacked() || t.Level >= levelRealSize {
 		in.Disks = slices.Concat(in.Disks, op.Build.AttachedVolumes())
 	}
 	in.Host, in.Phase, in.Generation = op.To, Building, trash.Was.Generation+1

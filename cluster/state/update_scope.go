@@ -64,7 +64,7 @@ func (s updateScopes) of(in *spec.Instance, index *spec.Index) spec.Address {
 }
 
 // UpdateScope returns the block or group whose limit an interruption of an instance counts against. Below
-// LevelRealSize, and for the servers of API clients, who decide by themselves what is away, that is its own block unless
+// levelRealSize, and for the servers of API clients, who decide by themselves what is away, that is its own block unless
 // its group has an update block.
 func (st State) UpdateScope(in *spec.Instance) spec.Address {
 	_, isObject := st.Objects.Get(string(in.Address))
@@ -75,7 +75,7 @@ func (st State) UpdateScope(in *spec.Instance) spec.Address {
 }
 
 // joinsScopes is true for a record that doesn't exist yet too, because that will have the newest level.
-func (st State) joinsScopes() bool { return st.Level == 0 || st.Level >= LevelRealSize }
+func (st State) joinsScopes() bool { return st.Level == 0 || st.Level >= levelRealSize }
 
 // UpdateLimit returns how many instances of a scope may be away at once.
 func (st State) UpdateLimit(scope spec.Address) int {
@@ -85,7 +85,7 @@ func (st State) UpdateLimit(scope spec.Address) int {
 	return st.Desired.Interruptions(scope)
 }
 
-// UpdateLimit is State.UpdateLimit from LevelRealSize on. A block that is no scope any more keeps its own limit for the
+// UpdateLimit is State.UpdateLimit from levelRealSize on. A block that is no scope any more keeps its own limit for the
 // operations that were approved earlier.
 func (d *Desired) UpdateLimit(scope spec.Address) int {
 	if d != nil && d.scopes.limits[scope] > 0 {

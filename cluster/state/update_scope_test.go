@@ -39,7 +39,7 @@ func TestUpdateScopes(t *testing.T) {
 		s.Instances = append(s.Instances, spec.Instance{Address: r.address, Group: r.group, Update: r.update})
 	}
 	st := State{Level: Level, Desired: NewDesired(s)}
-	older := State{Level: LevelTeams, Desired: st.Desired}
+	older := State{Level: levelTeams, Desired: st.Desired}
 	for i, r := range rows {
 		if scope := st.UpdateScope(&s.Instances[i]); scope != r.scope || st.UpdateLimit(scope) != r.limit {
 			t.Errorf("%s: %d of %s, want %d of %s", r.address, st.UpdateLimit(scope), scope, r.limit, r.scope)

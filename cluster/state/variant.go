@@ -10,11 +10,12 @@ type Variant struct {
 	OntoReplica bool
 
 	Name       string // what users call it
-	Level      uint32 // the level of the record that introduced it
 	Lane       Lane
 	Guest      GuestEffect
 	Definition DefinitionEffect
 	Readiness  Readiness
+
+	level uint32 // that the record needs for it
 }
 
 // Lane says with which others an operation shares its workers, so that slow work can't hold up urgent work.
@@ -97,7 +98,7 @@ func (o *Operation) Variant() Variant {
 	}
 	unknown := Variant{Action: o.Action, Kind: o.Kind, Name: strings.TrimSpace(string(o.Kind) + " " + string(o.Action))}
 	if len(rows) > 0 {
-		unknown.Level = rows[0].level
+		unknown.level = rows[0].level
 	}
 	return unknown
 }

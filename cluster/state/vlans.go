@@ -79,7 +79,7 @@ func (st State) vlanConflicts(part *spec.Spec) (found []stack.Conflict) {
 
 // movePorts keeps clients' ports on a network that is renamed.
 func (t *transition) movePorts(m spec.Moved) {
-	if t.Level < LevelTeams || m.From.Kind() != "network" {
+	if t.Level < levelTeams || m.From.Kind() != "network" {
 		return
 	}
 	for key, old := range t.Objects.All() {

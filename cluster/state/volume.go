@@ -42,10 +42,10 @@ type Attached struct {
 	Slot           int           `json:"slot"` // position in the guest, from 0; decides the device letter
 	Pool           Pool          `json:"pool"`
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
-	Boot           bool          `json:"boot,omitempty"`        // it takes the place of the root disk; needs LevelTeams
-	ReadOnly       bool          `json:"read_only,omitempty"`   // needs LevelTeams
+	Boot           bool          `json:"boot,omitempty"` // it takes the place of the root disk
+	ReadOnly       bool          `json:"read_only,omitempty"`
 	RestoredIn     string        `json:"restored_in,omitempty"` // see Instance.RestoredIn
-	Bus            string        `json:"bus,omitempty"`         // see spec.Attach.DiskBus; needs LevelDrift
+	Bus            string        `json:"bus,omitempty"`         // see spec.Attach.DiskBus
 }
 
 // Block returns the attach block that asks for the attachment.
@@ -197,7 +197,7 @@ func (t *transition) recordAttachedVolumes(in *Instance) {
 		if old, ok := t.Volumes.Get(string(next.Address)); ok && old.UUID == next.UUID {
 			next = *old
 		}
-		if t.Level >= LevelAdoption && next.Pool.Dir() != d.Volume.Pool.Dir() { // The record has missed a move.
+		if t.Level >= levelAdoption && next.Pool.Dir() != d.Volume.Pool.Dir() { // The record has missed a move.
 			next.Pool = d.Volume.Pool
 		}
 		next.Format = cmp.Or(d.Format, next.Format)

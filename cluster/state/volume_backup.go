@@ -1,13 +1,9 @@
 package state
 
-import (
-	"slices"
-
-	"github.com/novaplan/novaplan/spec"
-)
+import "github.com/novaplan/novaplan/spec"
 
 // A volume is backed up like an instance that has only this disk: Backup.Instance and Backup.UUID are the volume's. The
-// operation has Operation.Volume, and gets its Instance as one of the kind OfDisks does. It needs LevelRealSize.
+// operation has Operation.Volume, and gets its Instance as one of the kind OfDisks does.
 
 // AsInstance returns an instance without a domain that stands for the volume.
 func (v *Volume) AsInstance() *Instance {
@@ -34,28 +30,20 @@ func (o *Operation) BackedUp() spec.Address {
 	return o.Instance
 }
 
-// backsUpVolumes reports whether a spec or operations make or restore backups of single volumes.
-func backsUpVolumes(s *spec.Spec, ops []Operation) bool {
-	return slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return v.Backup != nil }) ||
-		slices.ContainsFunc(ops, func(op Operation) bool {
-			return op.Volume != nil && op.Backup != nil && op.Backup.Snapshot == nil
-		})
-}
-
 // hasOwnSource reports whether the snapshot or backup that is to fill a volume belongs to the volume's stack.
 func (st State) hasOwnSource(op *Operation) bool {
 	if s := op.SourceSnapshot(); s != nil {
 		return s.Address.Tenant() == op.Volume.Address.Tenant()
 	}
 	b := st.SourceOf(op.Backup)
-	return st.Level >= LevelRealSize && op.Action == RestoreVolume && b != nil &&
+	return st.Level >= levelRealSize && op.Action == RestoreVolume && b != nil &&
 		(b.Instance.Tenant() == op.Volume.Address.Tenant() || b.hasOriginalOf(op.Volume))
 }
 
 // noteRestoredVolume lets a revert find the file that an unattached volume had. A volume without an image gets the
 // properties that the restored system boots with.
 func (t *transition) noteRestoredVolume(op *Operation, v *Volume) {
-	if t.Level < LevelRealSize {
+	if t.Level < levelRealSize {
 		return
 	}
 	if old, ok := t.Trash.Get(v.UUID + "-" + op.ID); ok {

@@ -11,9 +11,6 @@ import (
 
 // prepareVolumeOperation validates an operation's volume and sets the identity of a new one.
 func (t *transition) prepareVolumeOperation(op *Operation, c *Approve) *Refusal {
-	if refused := t.requireLevel(LevelLifecycle); refused != nil {
-		return refused
-	}
 	if op.Volume == nil || op.Volume.Address == "" || op.Volume.Bytes <= 0 {
 		return refuse(Invalid, "operation %s: a %s needs the record of a volume", op.ID, op.Action)
 	}
@@ -26,7 +23,7 @@ func (t *transition) prepareVolumeOperation(op *Operation, c *Approve) *Refusal 
 		return t.prepareVolumeUndelete(op)
 	}
 	if op.Kind == FromImage {
-		if refused := t.requireLevel(LevelIdentity); refused != nil {
+		if refused := t.requireLevel(levelIdentity); refused != nil {
 			return refused
 		}
 	}
@@ -107,7 +104,7 @@ func (t *transition) checkAttach(v *Volume, instance, host spec.Address) *Refusa
 	switch {
 	case v.Making:
 		return refuse(NotReady, "%s is being made", v.Address)
-	case t.Level >= LevelIdentity && t.Busy(v.Address) != nil:
+	case t.Level >= levelIdentity && t.Busy(v.Address) != nil:
 		return refuse(NotReady, "%s waits for the %s of %s", instance, t.Busy(v.Address).Action, v.Address)
 	case v.Instance != "" && v.Instance != instance:
 		return refuse(NotReady, "%s is attached to %s", v.Address, v.Instance)
@@ -130,7 +127,7 @@ func (t *transition) checkInitialVolumes(op *Operation, to spec.Address) *Refusa
 		if refused := t.checkAttach(v, op.Instance, to); refused != nil {
 			return refused
 		}
-		if t.Level >= LevelIdentity && v.Path != d.Path {
+		if t.Level >= levelIdentity && v.Path != d.Path {
 			return refuse(WrongPhase, "%s has moved to %s, which the plan didn't know", v.Address, v.Path)
 		}
 	}
@@ -139,7 +136,7 @@ func (t *transition) checkInitialVolumes(op *Operation, to spec.Address) *Refusa
 
 func (t *transition) checkVolumeSpace(op *Operation, mib int64) *Refusal {
 	host := cmp.Or(op.To, op.From)
-	if in, ok := t.Instances.Get(string(op.Instance)); ok && host == "" && t.Level >= LevelRealSize {
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && host == "" && t.Level >= levelRealSize {
 		host = in.Host // An operation that follows a migration names no host.
 	}
 	return t.checkPoolSpace(host, op.Volume.Pool, mib, t.roomFor(op))

@@ -6,17 +6,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// maxOlderVolumes is how many volumes an instance can have below LevelRealSize, its boot volume included.
-const maxOlderVolumes = 20
-
-// MostVolumes returns how many volumes an instance can attach, apart from the one that it boots from.
-func (st State) MostVolumes(want *spec.Instance) int {
-	if st.Level == 0 || st.Level >= LevelRealSize {
-		return spec.MaxVolumes
-	}
-	return maxOlderVolumes - (len(want.Attach) - want.DataVolumes())
-}
-
 // FreeSlot returns the slot for a volume that is added to the given disks of the instance. With new hardware, it is the
 // first that the instance's own disks leave, so that the first volume is vdb as in Nova.
 func (in *Instance) FreeSlot(disks []Disk) int {

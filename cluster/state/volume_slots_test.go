@@ -27,15 +27,3 @@ func TestFreeSlot(t *testing.T) {
 		}
 	}
 }
-
-func TestHardwareVersionFollowsTheLevel(t *testing.T) {
-	for level, want := range map[uint32]HardwareVersion{
-		0: HardwareSCSITargets, LevelRealSize - 1: 0, LevelDrift - 1: HardwareRoomy, LevelDrift: HardwareSCSITargets,
-	} {
-		var st State
-		st.Level = level
-		if got := st.NewHardwareVersion(); got != want {
-			t.Errorf("level %d: version %d, want %d", level, got, want)
-		}
-	}
-}

@@ -20,15 +20,15 @@ const (
 	MaxObjectText   = 64 << 10 // bytes of an object's name and attributes together
 )
 
-// PutObjects makes, edits or deletes objects of one tenant, all or none. It needs LevelClients. Unlike Approve it adds
-// no revision, which would encode the whole spec for each request and push all others out of the record.
+// PutObjects makes, edits or deletes objects of one tenant, all or none. Unlike Approve it adds no revision, which
+// would encode the whole spec for each request and push all others out of the record.
 type PutObjects struct {
 	Stack   string `json:"stack"`
 	Puts    []Put  `json:"puts"`
 	By      string `json:"by,omitempty"`
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`
-	// ByFleet is set if the caller has a credential of the whole fleet; see StopBindsTenant. It needs LevelFailover.
+	// ByFleet is set if the caller has a credential of the whole fleet; see StopBindsTenant.
 	ByFleet bool `json:"by_fleet,omitempty"`
 }
 
@@ -79,7 +79,7 @@ func (c *PutObjects) ShareUserData() {
 }
 
 func (t *transition) putObjects(c *PutObjects) *Refusal {
-	if refused := t.requireLevel(LevelClients); refused != nil {
+	if refused := t.requireLevel(levelClients); refused != nil {
 		return refused
 	}
 	if c.Stack == "" {
@@ -117,7 +117,7 @@ func (t *transition) putObjects(c *PutObjects) *Refusal {
 		return refused
 	}
 	if !t.sweepObjects(c.Stack) && !changesSpec {
-		if t.Level >= LevelTeams { // A port takes an address.
+		if t.Level >= levelTeams { // A port takes an address.
 			return t.checkGrowth(before, c.Stack+"/")
 		}
 		return nil
@@ -138,7 +138,7 @@ func (t *transition) putInForce(c *PutObjects, before State) *Refusal {
 	if refused := t.checkClientQuota(c, before); refused != nil || t.QuotaOf(c.Stack) == nil {
 		return refused
 	}
-	if t.Level < LevelTeams {
+	if t.Level < levelTeams {
 		return t.checkGrowth(before, "")
 	}
 	return t.checkGrowth(before, c.Stack+"/")
@@ -164,7 +164,7 @@ func (t *transition) giveToAPI(c *PutObjects) *Refusal {
 	t.Revision++
 	t.Revisions = t.Revisions.With(revisionKey(t.Revision), &Revision{
 		Number: t.Revision, Stack: c.Stack, Tenant: true, API: true, Base: head, At: t.Time, By: c.By,
-		Message: "clients of the API own the stack", DefaultGroup: t.Level >= LevelTeams,
+		Message: "clients of the API own the stack", DefaultGroup: t.Level >= levelTeams,
 	})
 	t.pruneRevisions(c.Stack)
 	t.supersedePlans(c.Stack, fmt.Sprintf("revision %d", t.Revision))
@@ -176,8 +176,8 @@ func (t *transition) putObject(c *PutObjects, p Put) *Refusal {
 	if refused := checkPut(c.Stack, p); refused != nil {
 		return refused
 	}
-	if p.Block.Network != nil && t.Level < LevelTeams {
-		return t.requireLevel(LevelTeams)
+	if p.Block.Network != nil && t.Level < levelTeams {
+		return t.requireLevel(levelTeams)
 	}
 	o := Object{Address: p.Address, ID: p.ID, User: p.User, Created: t.Time}
 	if old, ok := t.Objects.Get(string(p.Address)); ok {

@@ -79,9 +79,9 @@ func (m *machine) checkRestorable() {
 func machineForClients(t testing.TB) *machine {
 	base := fleet(2, 1)
 	m := machineWithSpec(t, base)
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelStacks}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelStacks}})
 	m.mustRefuse(NotReady, wantOf(newServer(serverA)))
-	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelClients}})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelClients}})
 	base.Quotas = []spec.Quota{{Stack: "shop", Limits: map[spec.Resource]int64{spec.QuotaInstances: 2}}}
 	m.approve(base)
 	return m
@@ -129,7 +129,7 @@ func exerciseClients(t *testing.T) *machine {
 	return m
 }
 
-// exerciseExport runs the other commands of LevelClients, and ends with a stack that a folder has taken over.
+// exerciseExport runs the other commands of levelClients, and ends with a stack that a folder has taken over.
 func exerciseExport(t *testing.T) *machine {
 	m := machineWithOverrides(t, fleet(2, 0))
 	old, fresh := spec.Secret{HMAC: []byte("a"), Sealed: []byte("b")}, spec.Secret{HMAC: []byte("c"),

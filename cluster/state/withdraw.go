@@ -84,7 +84,7 @@ func describeEnd(phase Phase) string {
 }
 
 func (t *transition) revoke(c *Revoke) *Refusal {
-	if refused := t.requireLevel(LevelIdentity); c.Resume && refused != nil {
+	if refused := t.requireLevel(levelIdentity); c.Resume && refused != nil {
 		return refused
 	}
 	phase := Running

@@ -20,14 +20,14 @@ type CephClient struct {
 	Blocked bool `json:"blocked,omitempty"`
 }
 
-// NoteCephClient replaces a host's entry for a pool, or removes it if it has no address. It needs LevelTeams.
+// NoteCephClient replaces a host's entry for a pool, or removes it if it has no address.
 type NoteCephClient struct {
 	Host   spec.Address `json:"host"`
 	Client CephClient   `json:"client"`
 }
 
 func (t *transition) noteCephClient(c *NoteCephClient) *Refusal {
-	if refused := t.requireLevel(LevelTeams); refused != nil {
+	if refused := t.requireLevel(levelTeams); refused != nil {
 		return refused
 	}
 	if _, known := t.Hosts.Get(string(c.Host)); !known {
@@ -94,7 +94,7 @@ func (d Disk) IsBorrowedDevice() bool {
 	return d.Borrowed && (d.IsInCeph() || strings.HasPrefix(d.Path, "/dev/") && !strings.HasPrefix(d.Path, "/dev/shm/"))
 }
 
-// isNetworkDisk reports whether the obstacle is a network disk. Rows from before LevelFailover say so only in words.
+// isNetworkDisk reports whether the obstacle is a network disk. Rows from before levelFailover say so only in words.
 func (o Obstacle) isNetworkDisk() bool {
 	return o.NetworkDisk || o.Prevents == CanSnapshot && strings.Contains(o.Why, " is served by ")
 }

@@ -25,7 +25,6 @@ type backupCommand struct {
 	cmd   *cobra.Command
 	flags apply.Options
 	host  string            // through which to read a pool
-	level uint32            // of the record, once status was called
 	next  []wire.NextBackup // once find was called
 }
 
@@ -166,10 +165,6 @@ func (b *backupCommand) status(ctx context.Context, needed wire.BackupFilter) (*
 		return nil, err
 	}
 	defer session.Close()
-	b.level = session.Peer.Level
-	if session.Local != nil {
-		b.level = session.Local.Record.State().Level
-	}
 	s, err := session.WithBackups(needed).Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err

@@ -68,9 +68,7 @@ func runExport(ctx context.Context, c *cli.Context, stack, dir string, filesOnly
 	}
 	var exported *wire.Export
 	err := connect.WithServer(ctx, c, func(s *connect.Session) (err error) {
-		if err = s.CheckStacks(); err == nil {
-			exported, err = s.ForStack(stack).Export(ctx)
-		}
+		exported, err = s.ForStack(stack).Export(ctx)
 		return err
 	})
 	if e, ok := errors.AsType[*wire.Error](err); ok && (connect.Server(c) == nil || e.Code == wire.CodeNotFound) {

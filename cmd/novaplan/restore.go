@@ -195,11 +195,6 @@ func (r *restoreCommand) run() (err error) {
 	if err != nil {
 		return err
 	}
-	// An older record knows one place for each backup, and its server may not know From.
-	if r.request.From != "" && r.level < state.LevelIdentity {
-		return fmt.Errorf("-from needs level %d of the record, which is at level %d: upgrade all members, or choose "+
-			"with -backup among those that `novaplan backup list` shows", state.LevelIdentity, r.level)
-	}
 	if r.request.Replica && !r.isRecorded(r.at.Status) {
 		return fmt.Errorf("%s doesn't exist, so it has no replica; without -replica, it is made from a backup",
 			r.at.Address)
@@ -339,10 +334,7 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 			"stopped until that file says otherwise.\n", file, r.at.Address, describeSource(backup))
 	}
 	flags := r.flags
-	flags.Target = []string{r.request.Instance}
-	if r.level >= state.LevelDrift {
-		flags.EmptyFor = backup.ID
-	}
+	flags.Target, flags.EmptyFor = []string{r.request.Instance}, backup.ID
 	return runApply(r.c, r.cmd, ".", &flags, "restore")
 }
 

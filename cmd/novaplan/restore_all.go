@@ -59,9 +59,6 @@ func (r *restoreCommand) restoreAll() error {
 	s, err := r.status(r.cmd.Context(), connect.NoBackups())
 	if err != nil { // There is no record yet. The apply reports one that can't be read.
 		s = &wire.Status{}
-	} else if r.level < state.LevelDrift {
-		return fmt.Errorf("-all needs level %d of the record, which is at level %d: upgrade all members",
-			state.LevelDrift, r.level)
 	}
 	switch {
 	case r.at.Spec.Tenant && request.From == "":

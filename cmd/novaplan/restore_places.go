@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
@@ -96,10 +95,9 @@ func (r *restoreCommand) excludes(p backupPlace) bool {
 // scanPlace also tells the record whose backups are looked for, so that no apply creates those empty if the scan fails.
 func (r *restoreCommand) scanPlace(p backupPlace) error {
 	scanner := *r.backupCommand
-	if s := r.at.Spec; r.level >= state.LevelFailover {
-		for b := range (&spec.Spec{Instances: s.Instances, Volumes: s.Volumes}).Heads() {
-			scanner.flags.Awaited = append(scanner.flags.Awaited, string(b.Address))
-		}
+	s := r.at.Spec
+	for b := range (&spec.Spec{Instances: s.Instances, Volumes: s.Volumes}).Heads() {
+		scanner.flags.Awaited = append(scanner.flags.Awaited, string(b.Address))
 	}
 	scanner.flags.Exclude, scanner.host = nil, string(p.host)
 	return scanner.scan(p.name)

@@ -19,10 +19,6 @@ func (r *restoreCommand) chooseSource() (wire.Backup, []string, error) {
 		return chooseBackup(r.request, r.at)
 	}
 	b, err := chooseSnapshot(r.request.Snapshot, r.at)
-	if err == nil && r.level < state.LevelRealSize {
-		err = fmt.Errorf("a new instance from a snapshot needs level %d of the record: upgrade all members",
-			state.LevelRealSize)
-	}
 	if err != nil {
 		err = fmt.Errorf("%s can't be restored: %w", r.at.Address, err)
 	}

@@ -34,9 +34,6 @@ token or certificate that belongs to a stack, you see only that stack.`,
 				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want table or json", format))
 			}
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
-				if err := s.CheckStacks(); err != nil {
-					return err
-				}
 				all, err := s.ForStack(c.Stack).Stacks(cmd.Context())
 				switch {
 				case err != nil:

@@ -78,9 +78,6 @@ must give -name and -role.`,
 			}
 			req.Seconds = int64(expires / time.Second)
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
-				if err := s.CheckStacks(); err != nil && req.Stack != "" {
-					return err
-				}
 				if cmd.Flags().Changed("expires") && expires == 0 {
 					settings, err := s.Settings(cmd.Context())
 					if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/localpage"
@@ -168,12 +167,6 @@ func withPageServer(ctx context.Context, c *cli.Context, do func(*connect.Sessio
 	err := connect.WithServerOrSocket(ctx, c, func(s *connect.Session) error {
 		if s.Peer.Command != "server" {
 			return noPageError("this address is of novaplan " + s.Peer.Command)
-		}
-		if s.Peer.Level < state.LevelContent {
-			return &wire.Error{
-				Code: wire.CodeOldMember, Message: "not every server is new enough for the page",
-				Detail: []string{"Upgrade all of them; `novaplan operator raft list` shows their versions."},
-			}
 		}
 		return do(s)
 	})

@@ -1,5 +1,5 @@
-// Package attribute has the table of an instance's attributes: the feature level that each needs, the effect of an
-// edit, and how ignore_changes treats it. The language, the record and the planner read it. Begin with table.go.
+// Package attribute has the table of an instance's attributes: the effect of an edit, and how ignore_changes treats
+// it. The language, the record and the planner read it. Begin with table.go.
 //
 // A new setting needs a field in spec.Instance, a row in instanceTable of spec/lang, and a row here.
 package attribute
@@ -12,7 +12,6 @@ import (
 
 type row struct {
 	name   string // as in the language
-	level  uint32 // the state.Level that introduced it; state.LevelOf checks later additions inside nested blocks
 	effect Effect
 	ignore ignoreRule
 	field
@@ -76,17 +75,6 @@ func (r *row) dangles(in *spec.Instance, declared map[spec.Address]bool) bool {
 	var alone spec.Instance
 	r.copy(&alone, in)
 	return slices.ContainsFunc(alone.References(), func(a *spec.Address) bool { return *a != "" && !declared[*a] })
-}
-
-// Level returns the feature level that the attributes of an instance need.
-func Level(in *spec.Instance) uint32 {
-	level := uint32(1)
-	for i := range table {
-		if r := &table[i]; r.level > level && r.needsLevel(in) {
-			level = r.level
-		}
-	}
-	return level
 }
 
 // Copy copies the attributes with an effect.

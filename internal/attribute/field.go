@@ -12,10 +12,9 @@ import (
 
 // field compares, copies and shows one field of spec.Instance.
 type field struct {
-	equal      func(a, b *block) bool
-	copy       func(to, from *block)
-	needsLevel func(*block) bool // by default, whether the field is set
-	lines      []line            // by default, one with the whole value
+	equal func(a, b *block) bool
+	copy  func(to, from *block)
+	lines []line // by default, one with the whole value
 }
 
 // line is a line that a plan shows for an edited Setting.
@@ -25,12 +24,10 @@ type line struct {
 }
 
 func compared[T any](at func(*block) *T, equal func(a, b T) bool) field {
-	var zero T
 	return field{
-		equal:      func(a, b *block) bool { return equal(*at(a), *at(b)) },
-		copy:       func(to, from *block) { *at(to) = *at(from) },
-		needsLevel: func(b *block) bool { return !equal(*at(b), zero) },
-		lines:      []line{{"", func(b *block) any { return *at(b) }}},
+		equal: func(a, b *block) bool { return equal(*at(a), *at(b)) },
+		copy:  func(to, from *block) { *at(to) = *at(from) },
+		lines: []line{{"", func(b *block) any { return *at(b) }}},
 	}
 }
 
@@ -45,8 +42,7 @@ func nested[T comparable](at func(*block) **T) field {
 func list[T comparable](at func(*block) *[]T) field    { return compared(at, slices.Equal) }
 func textMap(at func(*block) *map[string]string) field { return compared(at, maps.Equal) }
 
-func (f field) withLevelIf(needs func(*block) bool) field { f.needsLevel = needs; return f }
-func (f field) withLines(lines ...line) field             { f.lines = lines; return f }
+func (f field) withLines(lines ...line) field { f.lines = lines; return f }
 
 // Format returns a value as plans show it. Addresses are short, and durations have no trailing zero units.
 func Format(v any) string {

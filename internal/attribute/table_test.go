@@ -41,13 +41,10 @@ func TestEveryFieldHasOneRow(t *testing.T) {
 	}
 }
 
-// A member that knows only an earlier level could not read a new attribute.
-func TestEarlierLevelsAreClosed(t *testing.T) {
-	for level, want := range []int{1: 20, 4: 10, 5: 1, 8: 5, 10: 0, 11: 1, 12: 2, 13: 3} {
-		rows := slices.DeleteFunc(slices.Clone(table), func(r row) bool { return int(r.level) != level })
-		if len(rows) != want {
-			t.Errorf("level %d has %d attributes, want %d: a new one needs an unreleased state.Level",
-				level, len(rows), want)
-		}
+// A member of the previous release could not read a new attribute.
+func TestNewAttributesWaitForTheirLevel(t *testing.T) {
+	if known := 45; len(table) != known {
+		t.Errorf("there are %d attributes, and not %d: have state.State.CheckLevel refuse a new one, then count it here",
+			len(table), known)
 	}
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -26,7 +27,7 @@ func saved(t testing.TB, backing uint64) (string, *state.Backup, []byte, error) 
 	dir := t.TempDir()
 	b := &state.Backup{ID: testID, Instance: "instance.db", UUID: "u",
 		Disks: []state.BackupDisk{{Name: "root", Path: "/a<b>&", Bytes: 1 << 30}}}
-	err := SaveDisk(t.Context(), folderStore(dir), DiskFile(testID, 0), &b.Disks[0], func(w io.Writer) error {
+	err := saveDisk(t.Context(), folderStore(dir), DiskFile(testID, 0), &b.Disks[0], func(w io.Writer) error {
 		_, err := w.Write(file)
 		return err
 	})
@@ -115,4 +116,13 @@ func FuzzManifest(f *testing.F) {
 			t.Errorf("the ID %q was accepted", m.Backup.ID)
 		}
 	})
+}
+
+// saveDisk is PutDisk, and reads the file back at once.
+func saveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
+	readBack, err := PutDisk(ctx, s, name, d, read)
+	if err != nil {
+		return err
+	}
+	return readBack(ctx)
 }

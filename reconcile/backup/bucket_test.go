@@ -102,7 +102,7 @@ func TestChecksumsStandInOnlyIfTheyAreVerified(t *testing.T) {
 		store, probe := c.service.start(t, c.trusts)
 		waste, err := probe()
 		err = errors.Join(err, Copy(t.Context(), folderStore(dir), store, b),
-			SaveDisk(t.Context(), store, DiskFile("other", 0), &state.BackupDisk{Bytes: 1 << 30},
+			saveDisk(t.Context(), store, DiskFile("other", 0), &state.BackupDisk{Bytes: 1 << 30},
 				func(w io.Writer) error { _, err := w.Write(file); return err }))
 		if err != nil || c.service.downloadedDisks != c.downloads || waste != c.waste || len(c.service.objects) != 3 {
 			t.Errorf("%s: %d downloads, %d objects, %q, %v", name, c.service.downloadedDisks, len(c.service.objects),

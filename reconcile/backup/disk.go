@@ -21,15 +21,6 @@ const window = 8 << 20
 // DiskFile returns the name of the file of a backup's n-th disk, counted from 0.
 func DiskFile(id string, n int) string { return fmt.Sprintf("%s%s.%d.qcow2.zst", prefix, id, n) }
 
-// SaveDisk is PutDisk, and reads the file back at once.
-func SaveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
-	readBack, err := PutDisk(ctx, s, name, d, read)
-	if err != nil {
-		return err
-	}
-	return readBack(ctx)
-}
-
 // ReadBack verifies a file that has just been written. It decompresses the file like LoadDisk, but compares a CRC,
 // because a second SHA-256 can take a sixth of a backup's processor time.
 type ReadBack func(context.Context) error

@@ -52,7 +52,7 @@ func (c *checker) checkBackups(ctx context.Context) (checks []planner.Check) {
 func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (problem planner.BackupProblem) {
 	have, placed := c.State.Instances.Get(string(in.Address))
 	at := slices.IndexFunc(c.Spec.Hosts, func(s spec.Host) bool { return placed && s.Address == have.Host })
-	if at < 0 || c.info(&c.Spec.Hosts[at]).UUID == "" || planner.IsBackupStreamed(c.State, in.Backup) {
+	if at < 0 || c.info(&c.Spec.Hosts[at]).UUID == "" || planner.IsBackupStreamed(in.Backup) {
 		return problem
 	}
 	h, err := c.hosts.Connect(ctx, &c.Spec.Hosts[at])

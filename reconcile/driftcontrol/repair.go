@@ -145,7 +145,7 @@ func (r *repairRound) recordRenamedDomains(ctx context.Context, st state.State) 
 		return nil
 	}
 	err := commit.One(ctx, r.env.Record, state.Command{
-		Restore: &state.RecordFound{Instances: renamed, By: commit.ByController, Known: st.Level >= state.LevelLifecycle},
+		Restore: &state.RecordFound{Instances: renamed, By: commit.ByController, Known: true},
 	})
 	if commit.RefusalOf(err) != nil {
 		return nil // One of the instances is busy. The next round tries again.

@@ -87,7 +87,7 @@ func checkClaim(st state.State, claim hypervisor.Claim, epoch uint64) string {
 	switch {
 	case claim.Cluster != st.ClusterID:
 		return "it doesn't have this cluster's claim"
-	case claim.Epoch > min(epoch, st.WorkedIn()):
+	case claim.Epoch > min(epoch, st.Epoch):
 		return fmt.Sprintf("epoch %d has worked on it: this record is an old copy", claim.Epoch)
 	}
 	return ""

@@ -59,7 +59,7 @@ func (l *loop) followAbsence(ctx context.Context, st state.State, hosts []*spec.
 		return
 	}
 	l.absence = nil
-	if len(late) > 0 && len(back) > 0 && st.Level >= state.LevelRealSize {
+	if len(late) > 0 && len(back) > 0 {
 		l.tasks.Go(func() {
 			if l.hasLostPower(ctx, a, back) {
 				l.awaitBoots(ctx, late)

@@ -347,7 +347,7 @@ func (g *Guest) givePart(ctx context.Context, part choice.Part, file string, onH
 	case choice.Leave:
 		return nil
 	case choice.Accept:
-		return g.CommitFact(ctx, wrote)
+		return g.CommitOnce(ctx, wrote)
 	case choice.Refill:
 		g.Warn(fmt.Sprintf("its host had lost its %s, so it gets the last copy", part))
 	case choice.Displace:
@@ -356,13 +356,13 @@ func (g *Guest) givePart(ctx context.Context, part choice.Part, file string, onH
 			return err
 		}
 	}
-	if err := g.CommitFact(ctx, writing); err != nil {
+	if err := g.CommitOnce(ctx, writing); err != nil {
 		return err
 	}
 	if err := g.writePart(ctx, part, file, c.Given); err != nil {
 		return err
 	}
-	return g.CommitFact(ctx, wrote)
+	return g.CommitOnce(ctx, wrote)
 }
 
 func (g *Guest) writePart(ctx context.Context, part choice.Part, file string, s choice.State) error {
@@ -454,5 +454,5 @@ func (g *Guest) TakeBack(ctx context.Context, commitUndo func() error) error {
 	if err != nil {
 		return err
 	}
-	return g.CommitFact(ctx, state.StepFirmwareBack)
+	return g.CommitOnce(ctx, state.StepFirmwareBack)
 }

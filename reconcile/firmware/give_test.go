@@ -49,7 +49,7 @@ func newTestGuest(op state.Operation) *testGuest {
 		return &hypervisor.Domain{Power: hypervisor.PowerOff, TPM: spec.TPM{Version: "2.0"}}, nil
 	}
 	g := &testGuest{}
-	g.record.Level = state.LevelRealSize
+	g.record.Level = state.Level
 	g.Guest = Guest{
 		Keeper: &Keeper{
 			State: func() state.State { return g.record },
@@ -66,7 +66,7 @@ func newTestGuest(op state.Operation) *testGuest {
 		},
 		Journal: journal.Journal{Op: &op, Instance: in}, Desired: state.NewDesired(&spec.Spec{}), Copies: &Copies{},
 		Address: func() spec.Address { return in.Address }, Warn: func(string, ...any) {}, HostName: spec.Address.Short,
-		CommitFact: func(_ context.Context, step string) error {
+		CommitOnce: func(_ context.Context, step string) error {
 			g.AddStep(step)
 			return nil
 		},

@@ -25,7 +25,7 @@ type Guest struct {
 
 	Address    func() spec.Address // of the instance now, for a command that a message advises
 	Warn       func(message string, attrs ...any)
-	CommitFact func(ctx context.Context, step string) error
+	CommitOnce func(ctx context.Context, step string) error
 	Pause      func(context.Context) error // waits between two reads
 
 	HostName    func(spec.Address) string
@@ -46,11 +46,9 @@ func mayHaveFirmware(st state.State, in *state.Instance) bool {
 	return in.Found != nil || len(in.Setup.OrNone().Patch) > 0 || !in.TPM().IsZero() || st.UsesUEFI(in)
 }
 
-// IsRecorded reports whether the record takes copies, and the guest may have anything to copy.
+// IsRecorded reports whether the guest may have anything to copy.
 func (g *Guest) IsRecorded() bool {
-	st := g.State()
-	return st.Level >= state.LevelRealSize && g.Op.Instance != "" && g.Instance != nil &&
-		mayHaveFirmware(st, g.Instance)
+	return g.Op.Instance != "" && g.Instance != nil && mayHaveFirmware(g.State(), g.Instance)
 }
 
 // TPMVersion returns the version of the guest's TPM if its state can be copied, and otherwise "".

@@ -113,7 +113,7 @@ func (a *Access) EnsureClaim(ctx context.Context, address spec.Address, h hyperv
 	case claim.Epoch > a.Epoch:
 		return fmt.Errorf("%w: %s was claimed by epoch %d after %d",
 			ErrLost, a.HostName(address), claim.Epoch, a.Epoch)
-	case claim.Epoch > st.WorkedIn():
+	case claim.Epoch > st.Epoch:
 		return fmt.Errorf("%w: epoch %d has worked on %s, and this record doesn't know of it: it is an old copy",
 			ErrAhead, claim.Epoch, a.HostName(address))
 	case claim.Epoch == a.Epoch:
@@ -136,7 +136,7 @@ func (a *Access) EnsureClaim(ctx context.Context, address spec.Address, h hyperv
 // commitEpoch commits the epoch to the record before any host learns of it. Only the first claim in an epoch has to
 // write anything.
 func (a *Access) commitEpoch(ctx context.Context) error {
-	if a.Record.State().WorkedIn() >= a.Epoch {
+	if a.Record.State().Epoch >= a.Epoch {
 		return nil
 	}
 	return a.Commit(ctx, state.Command{TakeUp: &state.BeginEpoch{Epoch: a.Epoch}})

@@ -75,8 +75,8 @@ func (a Adoptions) selects(h *spec.Host, d *hypervisor.Domain, brief bool) (gene
 	lacksImages := !slices.ContainsFunc(in.Disks, state.Disk.IsInCeph) && // Older versions didn't record them.
 		slices.ContainsFunc(d.Disks, func(file string) bool { return state.Disk{Path: file}.IsInCeph() })
 	changed := d.Digest != in.Found.Digest || len(in.Found.Document) == 0 || lacksImages ||
-		a.judgesStarts() && !in.Found.StartJudged ||
-		a.tracksAutostart() && (d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active())
+		!in.Found.StartJudged ||
+		d.Autostart != in.Found.Autostart || in.Found.MovedOff && d.Power.Active()
 	mayHavePassed := slices.ContainsFunc(in.Found.Obstacles, func(o state.Obstacle) bool { return !isDefined(o, d) })
 	// A round may merge a layer at any time, and an inspection from before would name that as the disk.
 	return in.Generation, a.record.Busy(in.Address) == nil && len(in.Layers) == 0 &&
@@ -90,24 +90,12 @@ func isDefined(o state.Obstacle, d *hypervisor.Domain) bool {
 		o.Subject != "" && slices.Contains(d.MACs, o.Subject)
 }
 
-// tracksAutostart reports whether the record's level supports the fields that noteAutostart sets. A new one can.
-func (a Adoptions) tracksAutostart() bool {
-	return a.record.Level == 0 || a.record.Level >= state.LevelIdentity
-}
-
-// judgesStarts reports whether the record's level supports obstacles to starts.
-func (a Adoptions) judgesStarts() bool {
-	return a.record.Level == 0 || a.record.Level >= state.LevelDrift
-}
-
 // noteAutostart adds the guest's autostart flags to an inspection.
 func (a Adoptions) noteAutostart(host spec.Address, d *hypervisor.Domain, found *state.Found) {
-	if a.tracksAutostart() {
-		in := a.recorded(host, d.UUID)
-		isTaken := a.record.Site != nil && a.record.Site.StayOff && in != nil && in.Found != nil && in.Found.Autostart
-		found.Autostart = d.Autostart || isTaken // The start of the site gives it back.
-		found.MovedOff = in != nil && in.Found != nil && in.Found.MovedOff && !d.Power.Active()
-	}
+	in := a.recorded(host, d.UUID)
+	isTaken := a.record.Site != nil && a.record.Site.StayOff && in != nil && in.Found != nil && in.Found.Autostart
+	found.Autostart = d.Autostart || isTaken // The start of the site gives it back.
+	found.MovedOff = in != nil && in.Found != nil && in.Found.MovedOff && !d.Power.Active()
 }
 
 // inspectDomains fills in Inspected. It fails only if the host doesn't respond.
@@ -152,33 +140,18 @@ func (ob Observer) convertFound(uuid string, f *hypervisor.Found) *observed.Insp
 		Found: state.Found{Document: f.Document, Digest: f.Digest}, OS: f.OS,
 		VirtType: f.VirtType, Arch: f.Arch, Machine: f.Machine, CPU: f.CPU, Models: map[string]string{},
 	}
-	if level := ob.Adoptions.record.Level; level == 0 || level >= state.LevelRealSize {
-		seen.Found.TPM, seen.Found.Nova = f.TPM, f.Nova != nil
-	} else if f.TPM != "" {
-		f.Obstacles = append(f.Obstacles, hypervisor.TPMStaysBehind())
-	}
+	seen.Found.TPM, seen.Found.Nova = f.TPM, f.Nova != nil
 	guest := portability.Guest{Domain: hypervisor.Domain{UUID: uuid}, Found: *f, Adopted: true, IsShared: ob.isShared}
-	for i, d := range f.Disks {
+	for _, d := range f.Disks {
 		if portability.PoolOfDevice(ob.Pools, d) != nil {
 			guest.Pooled = append(guest.Pooled, d.Path)
-		} else if level := ob.Adoptions.record.Level; d.Block && level > 0 && level < state.LevelTeams {
-			f.Disks[i].Sample = "" // Without the obstacle, an older member would move the guest unchecked.
 		}
 	}
 	for _, n := range f.NICs { // Blocks come and go without an inspection, so only the verdict of a plan judges them.
 		guest.Plugged = append(guest.Plugged, n.MAC)
 	}
 	seen.Found.Obstacles = portability.ToRecord(guest.Obstacles())
-	seen.Found.StartJudged = ob.Adoptions.judgesStarts()
-	if !seen.Found.StartJudged {
-		seen.Found.Obstacles = slices.DeleteFunc(seen.Found.Obstacles,
-			func(o state.Obstacle) bool { return o.Subject != "" })
-	}
-	if ob.Adoptions.record.Level < state.LevelFailover {
-		for i := range seen.Found.Obstacles {
-			seen.Found.Obstacles[i].NetworkDisk = false
-		}
-	}
+	seen.Found.StartJudged = true
 	root := slices.IndexFunc(f.Disks, func(d hypervisor.FoundDisk) bool { return !d.CDROM })
 	for i, d := range f.Disks {
 		if d.Path == "" { // A network disk is the same from every host, and nothing is ever done to it.

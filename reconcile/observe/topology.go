@@ -13,8 +13,7 @@ import (
 
 // NeedsTopology reports whether the applied spec or a proposed one, which may be nil, offers or asks for hardware.
 func NeedsTopology(st state.State, proposed *spec.Spec) bool {
-	return (st.Level == 0 || st.Level >= state.LevelTeams) &&
-		(proposed != nil && usesHardware(proposed) || st.Desired != nil && usesHardware(st.Desired.Spec))
+	return proposed != nil && usesHardware(proposed) || st.Desired != nil && usesHardware(st.Desired.Spec)
 }
 
 func usesHardware(s *spec.Spec) bool {

@@ -33,9 +33,6 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 // describeStanding notes which fleet has brought the subject back, if any, and the security groups of a guest.
 func (r *Runner) describeStanding(g *state.BackupGuest) {
 	subject := r.journal().Subject()
-	if r.env.Record.State().Level < state.LevelDrift {
-		return
-	}
 	g.RestoredIn = subject.RestoredIn
 	if want := r.desired.Index.Instances[subject.Address]; want != nil {
 		g.SecurityGroups = want.SecurityGroups

@@ -33,7 +33,7 @@ func untilFenced(do func(context.Context, *Runner) error) func(context.Context, 
 			return err
 		}
 		// A commit that was interrupted may still record the backup. It must do so before an undo looks for it.
-		if err := r.commitFact(ctx, "interrupted"); err != nil {
+		if err := r.commitOnce(ctx, "interrupted"); err != nil {
 			return err
 		}
 		if !r.op.IsReleased() {

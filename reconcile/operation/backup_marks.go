@@ -10,22 +10,17 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// tracksRawDisks reports whether raw disks get marks, and full copies their reasons.
-func (r *Runner) tracksRawDisks() bool { return r.env.Record.State().Level >= state.LevelRealSize }
-
 // noParent returns the result of findParent for a backup that begins a chain, and notes the reason in b.
 func (r *Runner) noParent(b *state.Backup, why state.FullReason) (*state.Backup, error) {
-	if r.tracksRawDisks() {
-		for n := range b.Disks {
-			b.Disks[n].WhyFull = why
-		}
+	for n := range b.Disks {
+		b.Disks[n].WhyFull = why
 	}
 	return nil, nil
 }
 
 // diskCopy asks for the n-th disk of a backup, or for its changes since parent. The caller sets To.
 func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
-	c := hypervisor.DiskCopy{Path: b.Disks[n].Path, MarkInMemory: b.Running && r.tracksRawDisks()}
+	c := hypervisor.DiskCopy{Path: b.Disks[n].Path, MarkInMemory: b.Running}
 	c.BytesPerSecond = r.backupBandwidth() / int64(len(b.Disks))
 	if base, ok := b.BaseOf(n, parent); ok && base.Path == c.Path {
 		c.Since = hypervisor.MarkPrefix + parent.ID
@@ -35,16 +30,13 @@ func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
 
 // noteCopied notes in b how its disks were copied, and tells the user the reasons for full copies.
 func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
-	b.Still = done.Quiesced
-	if r.tracksRawDisks() {
-		b.MadeOn = r.inst.Host
-	}
+	b.Still, b.MadeOn = done.Quiesced, r.inst.Host
 	for n, incremental := range done.Incremental {
 		d := &b.Disks[n]
 		d.Compared = d.Compared && incremental
 		if incremental && !mutant.DropBackupParent {
 			b.AddTo(n, parent)
-		} else if parent != nil && r.tracksRawDisks() {
+		} else if parent != nil {
 			d.WhyFull = r.explainFull(b, parent, *d)
 		}
 		if d.Compared {

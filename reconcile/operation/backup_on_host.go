@@ -15,7 +15,7 @@ import (
 
 // staysOnHost reports whether the instance's host writes the backup by itself, as plain files.
 func (r *Runner) staysOnHost() bool {
-	return isOpenToHosts(r.op.Backup.Store) && r.env.Record.State().Level >= state.LevelRealSize
+	return isOpenToHosts(r.op.Backup.Store)
 }
 
 // isOpenToHosts reports whether a host can open the files of a store.

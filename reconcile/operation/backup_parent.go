@@ -33,7 +33,7 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 		if !b.Store.Same(r.backupStore()) {
 			return r.noParent(next, state.FullPlace)
 		}
-		if b.IsPlain() != r.staysOnHost() && st.Level < state.LevelDrift || b.Store.Key != r.backupStore().Key {
+		if b.Store.Key != r.backupStore().Key {
 			return r.noParent(next, state.FullFormat)
 		}
 		if flaw, err := inspector.FindFlaw(ctx, b); err != nil {

@@ -13,7 +13,7 @@ import (
 
 // releasesGuest reports whether the operation is a backup that lets its guest go once the disks are read.
 func (r *Runner) releasesGuest() bool {
-	return r.op.Kind == state.Elsewhere && r.env.Record.State().Level >= state.LevelDrift
+	return r.op.Kind == state.Elsewhere
 }
 
 // releaseGuest lets the guest and the host's turn go, once the disks of b are read and b.Parent is known. From then on

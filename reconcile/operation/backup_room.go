@@ -51,9 +51,6 @@ func (r *Runner) whileRoomLasts(
 func DisksThatMustFit(
 	st state.State, in *state.Instance, disks []state.Disk, into state.Pool, incremental bool,
 ) []state.Disk {
-	if st.Level < state.LevelRealSize {
-		return disks
-	}
 	for _, other := range st.Instances.All() {
 		for _, d := range other.BackedUpDisks() {
 			if (into.Shared || other.Host == in.Host) && other.PoolOf(d.Disk).Dir() == into.Dir() {
@@ -73,24 +70,4 @@ func (r *Runner) checkRoomInPool(ctx context.Context, incremental bool) error {
 		return nil
 	}
 	return r.checkRoomForCopies(ctx, r.journal().ScratchPool(), disks)
-}
-
-// roomInPool checks the room for temporary copies in the store's pool, and returns it.
-func (r *Runner) roomInPool(ctx context.Context, incremental bool) ([]hostwork.Room, error) {
-	h, err := r.storageHostFor(ctx, r.inst.Host, r.journal().ScratchPool())
-	if err != nil {
-		return nil, err
-	}
-	needed, free, err := r.measureRoomBeside(ctx, r.journal().ScratchRef("", 0), r.backedUpDisks(), 0)
-	if err == nil && needed > free {
-		err = r.checkRoomInPool(ctx, incremental)
-	}
-	if err != nil {
-		return nil, err
-	}
-	room, err := r.base.MeasureRoom(ctx, h, r.inst.Host, r.journal().ScratchPool(), hostwork.ForBackup)
-	if needed <= free { // Other backups may have counted on the same room.
-		room.Reserve = min(room.Reserve, (free-needed)/2)
-	}
-	return []hostwork.Room{room}, err
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // backupRoute is the way that the data of a backup takes. While a running guest's disks are read, each of its writes
-// waits until the old block is in a temporary file. From LevelDrift on, that file is therefore never in the store,
-// unless the disk is there too. The same holds for a guest that is off, which can't start while its disks are read.
+// waits until the old block is in a temporary file. That file is therefore never in the store, unless the disk is there
+// too. The same holds for a guest that is off, which can't start while its disks are read.
 type backupRoute int
 
 const (
@@ -21,60 +21,22 @@ const (
 	routeStream backupRoute = iota
 	// routeBeside has the host copy the disks into temporary files beside them, and compress those into the pool.
 	routeBeside
-	// routeInPool is routeBeside with the temporary files in the store's pool.
-	routeInPool
-	// routeDownload has the host copy the disks into temporary files, which the controller compresses.
-	routeDownload
 )
-
-// backupFacts are all that the choice of a route depends on.
-type backupFacts struct {
-	level       uint32
-	openToHosts bool // a host can write the store's files
-	fitsBeside  bool // there is surely room for the copies beside the disks
-}
-
-// chooseBackupRoute returns the route of a backup, and the reason if it is a detour.
-func chooseBackupRoute(f backupFacts) (backupRoute, transfer.Detour) {
-	switch {
-	case f.level < state.LevelRealSize:
-		return routeDownload, ""
-	case !f.openToHosts:
-		return routeStream, ""
-	case f.level < state.LevelDrift:
-		return routeInPool, ""
-	case f.fitsBeside:
-		return routeBeside, ""
-	}
-	return routeStream, hostwork.NoRoomBeside
-}
 
 // findBackupRoute checks the room for a backup, and returns its route and the pools to watch while the host copies.
 func (r *Runner) findBackupRoute(ctx context.Context, b, parent *state.Backup) (backupRoute, []hostwork.Room, error) {
-	facts := backupFacts{
-		level: r.env.Record.State().Level, openToHosts: isOpenToHosts(r.op.Backup.Store), fitsBeside: true,
+	if !r.staysOnHost() {
+		return routeStream, nil, nil
 	}
-	var rooms []hostwork.Room
-	var err error
-	if hoped, _ := chooseBackupRoute(facts); hoped == routeBeside {
-		rooms, facts.fitsBeside, err = r.roomBesideDisks(ctx, b, parent)
-		if err != nil {
-			return 0, nil, err
-		}
-	}
-	route, detour := chooseBackupRoute(facts)
-	switch {
-	case route == routeDownload:
-		err = r.checkRoomForCopies(ctx, r.journal().ScratchPool(), r.backedUpDisks())
-	case route == routeInPool:
-		rooms, err = r.roomInPool(ctx, parent != nil)
-	case facts.openToHosts:
+	rooms, fits, err := r.roomBesideDisks(ctx, b, parent)
+	if err == nil {
 		err = r.checkRoomInPool(ctx, parent != nil)
 	}
-	if err == nil && detour != "" {
-		r.warn(detour.Warning("the backup of " + string(r.op.Subject())))
+	if err != nil || fits {
+		return routeBeside, rooms, err
 	}
-	return route, rooms, err
+	r.warn(hostwork.NoRoomBeside.Warning("the backup of " + string(r.op.Subject())))
+	return routeStream, nil, nil
 }
 
 // roomBesideDisks returns the room in the pools of routeBeside, and whether the copies fit there.

@@ -22,13 +22,12 @@ func (r *Runner) prepareStore(ctx context.Context) error {
 // enterSubfolder chooses and commits the subfolder of a new backup, and opens it. A chain never spans folders, and a
 // new chain in a pool goes into its guest's own. It returns the parent that b keeps, or nil.
 func (r *Runner) enterSubfolder(ctx context.Context, b, parent *state.Backup) (backup.Store, *state.Backup, error) {
-	hasSubfolders := b.Store.InPool() && r.env.Record.State().Level >= state.LevelDrift
-	if hasSubfolders && parent != nil && parent.Store.Dir == "" && r.isAlwaysFull() {
+	if b.Store.InPool() && parent != nil && parent.Store.Dir == "" && r.isAlwaysFull() {
 		parent, _ = r.noParent(b, state.FullPlace)
 	}
 	if parent != nil {
 		b.Store.Dir = parent.Store.Dir
-	} else if hasSubfolders {
+	} else if b.Store.InPool() {
 		b.Store.Dir = backup.SubfolderFor(b)
 	}
 	if b.Store.Dir != "" {

@@ -16,24 +16,18 @@ type backupSums struct {
 	r         *Runner
 	store     backup.Store
 	b, parent *state.Backup
-	lists     []backup.SumList // one for each disk, and none below LevelDrift
+	lists     []backup.SumList // one for each disk
 	earlier   *backup.DiskSums // of the disk that was compared last, or nil
 }
 
 func (r *Runner) newBackupSums(store backup.Store, b, parent *state.Backup) *backupSums {
-	s := &backupSums{r: r, store: store, b: b, parent: parent}
-	if r.env.Record.State().Level >= state.LevelDrift {
-		s.lists = make([]backup.SumList, len(b.Disks))
-	}
-	return s
+	return &backupSums{r: r, store: store, b: b, parent: parent, lists: make([]backup.SumList, len(b.Disks))}
 }
 
 // attach has the stream of the n-th disk fill its list, and compare the disk if there is no bitmap.
 func (s *backupSums) attach(ctx context.Context, n int, stream *hypervisor.DiskStream) {
-	if s.lists != nil {
-		stream.Summed = s.lists[n].Add
-		stream.Compare = func(length int64) *hypervisor.Comparison { return s.compare(ctx, n, length) }
-	}
+	stream.Summed = s.lists[n].Add
+	stream.Compare = func(length int64) *hypervisor.Comparison { return s.compare(ctx, n, length) }
 }
 
 // compare returns the comparison of the n-th disk with the parent, or nil unless all lists of the chain are intact.

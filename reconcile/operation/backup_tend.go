@@ -49,7 +49,7 @@ func (r *Runner) pruneIfFull(ctx context.Context, failure error) error {
 	st := r.env.Record.State()
 	isFull := errors.Is(failure, hypervisor.ErrNoSpace) ||
 		platform.IsErrno(failure, syscall.ENOSPC) || platform.IsErrno(failure, syscall.EDQUOT)
-	if !isFull || st.Level < state.LevelDrift || ctx.Err() != nil {
+	if !isFull || ctx.Err() != nil {
 		return failure
 	}
 	subject, where := r.journal().Subject(), r.backupStore()
@@ -88,7 +88,7 @@ func verifyInTurn(ctx context.Context, r *Runner) error {
 	} else if !slices.ContainsFunc(due, r.isUnsound) {
 		return nil
 	}
-	return r.commitFact(ctx, state.StepUnverified)
+	return r.commitOnce(ctx, state.StepUnverified)
 }
 
 // isUnsound reports whether the record now has a backup as damaged or unreadable.

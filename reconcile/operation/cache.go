@@ -32,9 +32,6 @@ func cacheImage(ctx context.Context, r *Runner) error {
 		return err
 	}
 	r.cached = &state.CachedImage{Host: r.op.To, Pool: r.op.Pool.ImagePool(), Volume: disk.NameOf(got.Path),
-		Image: image.Address, Source: image.Location, Checksum: image.Checksum}
-	if r.env.Record.State().Level >= state.LevelContent {
-		r.cached.Digest = got.Digest
-	}
+		Image: image.Address, Source: image.Location, Checksum: image.Checksum, Digest: got.Digest}
 	return nil
 }

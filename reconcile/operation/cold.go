@@ -92,7 +92,7 @@ func commitWasOn(ctx context.Context, r *Runner) error {
 	if p, err := r.power(ctx, r.op.From); err != nil || !p.Active() && !r.op.WasOn {
 		return err
 	}
-	return r.commitFact(ctx, "was-on")
+	return r.commitOnce(ctx, "was-on")
 }
 
 // restartIfWasOn starts a guest that a failed operation shut down. A guest that was asked to shut down and is still
@@ -161,7 +161,7 @@ func removeAtDest(ctx context.Context, r *Runner) error {
 		if !r.hasCompleteCopy() {
 			return nil
 		}
-		return r.commitFact(ctx, stepUnusedPrefix+r.lastAttempt())
+		return r.commitOnce(ctx, stepUnusedPrefix+r.lastAttempt())
 	case s.Stage == newest.Current:
 		return errArrived
 	case s.Old.Domain == newest.Absent && s.New.Found != nil && r.isCommitted(stepLeaving),
@@ -226,7 +226,7 @@ func leaveSource(ctx context.Context, r *Runner) error {
 
 // undefineSource removes the source's definition, after committing that it is about to.
 func (r *Runner) undefineSource(ctx context.Context, h hypervisor.Host) error {
-	first := !r.isCommitted(stepLeaving) && r.canCommit()
+	first := !r.isCommitted(stepLeaving)
 	if first {
 		if err := r.commitStep(ctx, stepLeaving); err != nil {
 			return err
@@ -274,8 +274,7 @@ func startMigrated(ctx context.Context, r *Runner) error {
 		}
 	}
 	err := startAtDest(ctx, r)
-	if err == nil || isUnanswered(err) || !isHostSpecific(err) || errors.Is(err, ErrForeign) ||
-		r.env.Record.State().Level < state.LevelLifecycle {
+	if err == nil || isUnanswered(err) || !isHostSpecific(err) || errors.Is(err, ErrForeign) {
 		return err
 	}
 	r.log.Warn("the destination doesn't start it", "error", err)

@@ -137,7 +137,7 @@ func (r *Runner) formerFiles(inst *state.Instance) (renames []hypervisor.DiskRen
 // must still be able to start; plans warn about it.
 func (r *Runner) servesSPICE(inst *state.Instance, properties map[string]string) bool {
 	want := r.desired.Index.Instances[inst.Address]
-	if want == nil || !r.env.Record.State().WantsSPICE(want.Display, properties) {
+	if want == nil || !want.Display.WantsSPICE(properties) {
 		return false
 	}
 	var capability string

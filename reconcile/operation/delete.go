@@ -175,14 +175,10 @@ func (r *Runner) trashFile(ctx context.Context, at disk.Ref, v hypervisor.Volume
 	return r.commitTrash(ctx, at, v, why)
 }
 
-// commitTrash is trashFile without a look at the domain. A record that is too old for that leaves the file where it is.
+// commitTrash is trashFile without a look at the domain.
 func (r *Runner) commitTrash(ctx context.Context, at disk.Ref, v hypervisor.Volume, why string) error {
 	if err := r.checkNoLateArrival(ctx, at); err != nil {
 		return err
-	}
-	if r.env.Record.State().Level < state.LevelIdentity {
-		r.warn(fmt.Sprintf("%s on %s is not deleted: %s", at.Path(), r.hostName(at.Host), why))
-		return nil
 	}
 	role := disk.RoleOf(at.Name)
 	if f, made := r.journal().EntryOf(at); made && !f.Disk.Found {

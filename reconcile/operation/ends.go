@@ -88,13 +88,13 @@ func (r *Runner) noteDestDefinition(ctx context.Context, dest EndState, generati
 		r.isCommitted(journal.StepLanded) || r.isCommitted(state.StepMoved) {
 		return nil
 	}
-	return r.commitFact(ctx, journal.StepOffAtDest)
+	return r.commitOnce(ctx, journal.StepOffAtDest)
 }
 
 // commitLanded commits that the guest runs at the destination if it does, and reports whether it ever has.
 func (r *Runner) commitLanded(ctx context.Context, source, dest EndState, generation uint64) (bool, error) {
 	ran := dest == On && generation == r.inst.Generation+1 && source != On && source != Leaving
-	if r.isCommitted(journal.StepLanded) || r.op.Kind != state.Live || !ran || !r.canCommit() {
+	if r.isCommitted(journal.StepLanded) || r.op.Kind != state.Live || !ran {
 		return r.isCommitted(journal.StepLanded), nil
 	}
 	err := r.commitStep(ctx, journal.StepLanded)
@@ -254,12 +254,9 @@ func (r *Runner) abortMigration(ctx context.Context) {
 func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
 	r.log.Warn("it has arrived already and is finished instead")
 	// Only an ordinary end moves the disks on a dead source to the trash. A cold migration has to commit that the
-	// guest has moved before it deletes the source's disks. Below LevelRealSize, the others end as revoked.
-	if level := r.env.Record.State().Level; level >= state.LevelRealSize ||
-		level >= state.LevelIdentity && (r.op.Kind.LeavesDisks() || r.op.Kind == state.Cold || r.op.Reverts) {
-		if err := r.stopRevoking(ctx); err != nil {
-			return Outcome{End: Lost, Err: err}
-		}
+	// guest has moved before it deletes the source's disks.
+	if err := r.stopRevoking(ctx); err != nil {
+		return Outcome{End: Lost, Err: err}
 	}
 	for _, s := range seq.Steps {
 		if err := r.runStep(ctx, s); err != nil {

@@ -84,9 +84,6 @@ type Env struct {
 	baselines baselineCache
 	uploads   uploadLine
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
-	doubted   sync.Map // set of fileKey values; see DoubtName
-	deleting  sync.Map // set of operationFile values whose deletion couldn't be committed; see sendDeletion
-	released  sync.Map // set of the steps with journal.StepReleased that couldn't be committed; see canCommit
 	equal     sync.Map // set of comparison values that found no difference
 	overdue   sync.Map // by overdueKey, the error of noteOverdue
 	listings  sync.Map // by host, a *sharedListing

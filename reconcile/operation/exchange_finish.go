@@ -3,7 +3,6 @@ package operation
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -18,8 +17,7 @@ const stepUnhealthy = "unhealthy"
 // new disks. It may have done so for days, if the operation was interrupted.
 func (r *Runner) mustFinishExchange(d *hypervisor.Domain) bool {
 	return (d.Power.Active() || d.Power == hypervisor.PowerSaved) && r.usesReplacements(d) &&
-		!r.isCommitted(stepUnhealthy) && !mutant.UndoDeletesUsedDisk &&
-		(r.op.Phase != state.Revoking || r.env.Record.State().Level >= state.LevelIdentity)
+		!r.isCommitted(stepUnhealthy) && !mutant.UndoDeletesUsedDisk
 }
 
 // finishInstead completes an exchange of disks, or an attach, that was to be undone.
@@ -37,9 +35,6 @@ func (r *Runner) finishInstead(ctx context.Context, seq Sequence, cause error) O
 func (r *Runner) stopRevoking(ctx context.Context) error {
 	if r.op.Phase != state.Revoking {
 		return nil
-	}
-	if r.env.Record.State().Level < state.LevelIdentity {
-		return fmt.Errorf("%w: %s can't be undone, and goes on once all members are updated", ErrFrozen, r.op.ID)
 	}
 	err := r.commit(ctx, state.Command{Revoke: &state.Revoke{Operation: r.op.ID, Epoch: r.op.Epoch, Resume: true}})
 	if err == nil {

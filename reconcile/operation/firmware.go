@@ -19,7 +19,7 @@ import (
 func (r *Runner) firmware() *firmware.Guest {
 	return &firmware.Guest{
 		Keeper: r.env.Firmware, Journal: r.journal(), Desired: r.desired, Copies: &r.firmwareCopies,
-		Address: r.address, Warn: r.warn, CommitFact: r.commitFact,
+		Address: r.address, Warn: r.warn, CommitOnce: r.commitOnce,
 		Pause:    func(ctx context.Context) error { return r.access().Wait(ctx, r.times.Poll) },
 		HostName: r.hostName, Host: r.host, StorageHost: r.storageHostFor, DeleteFile: r.passGate,
 		ClaimedHost: func(ctx context.Context, address spec.Address) (hypervisor.TPMs, error) {

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,9 +24,6 @@ type fileKey struct {
 	path string
 }
 
-// DoubtName notes that a deletion of a file may still arrive at its host. No disk is given that name again.
-func (w *Env) DoubtName(host spec.Address, file string) { w.doubted.Store(fileKey{host, file}, true) }
-
 // checkDestName reports whether the found disk i can keep its path at the destination. It can't if the trash has a file
 // of that name, as it does when a guest comes back, or an earlier attempt has left one. Nor can it while another guest
 // with that path is on its way there. Any other file of that name is somebody else's, and an error.
@@ -46,18 +42,13 @@ func (r *Runner) checkDestName(ctx context.Context, i int) (free bool, err error
 	return !r.isDoubted(d.Path), err
 }
 
-// isDoubted reports whether a deletion of a file may still arrive at the destination. Below state.LevelIdentity, only
-// the process that sent it knows.
+// isDoubted reports whether a deletion of a file may still arrive at the destination.
 func (r *Runner) isDoubted(file string) bool {
-	_, doubted := r.env.doubted.Load(fileKey{r.op.To, file})
-	return doubted || r.env.Record.State().MayBeDeleted(r.op.To, file)
+	return r.env.Record.State().MayBeDeleted(r.op.To, file)
 }
 
 // doubtName precedes a deletion at the destination that may not be the only one for that name.
 func (r *Runner) doubtName(ctx context.Context, file string) error {
-	if r.env.DoubtName(r.op.To, file); r.env.Record.State().Level < state.LevelIdentity {
-		return nil
-	}
 	return r.commit(ctx, state.Command{Deletion: &state.Deletion{Host: r.op.To, Path: file}})
 }
 
@@ -96,12 +87,7 @@ func (r *Runner) isOthersFile(d state.Disk) bool {
 
 // releaseName notes that an attempt has no file under the path of disk i.
 func (r *Runner) releaseName(ctx context.Context, i int, token string) error {
-	step := journal.FileStep(journal.StepReleased, i, token)
-	if !r.canCommit() {
-		r.env.released.Store(step, true)
-		return nil
-	}
-	return r.commitOnce(ctx, step)
+	return r.commitOnce(ctx, journal.FileStep(journal.StepReleased, i, token))
 }
 
 // reserveDestNames commits which found disks keep their paths in an attempt. The others get new names.
@@ -137,16 +123,10 @@ func (r *Runner) createCopy(ctx context.Context, i int, to disk.Ref, like hyperv
 	return err
 }
 
-// isOthersNamesake reports whether an entry's path has passed to somebody else, although the journal doesn't say so.
-func (r *Runner) isOthersNamesake(f journal.File) bool {
-	_, released := r.env.released.Load(journal.FileStep(journal.StepReleased, f.Of, f.Attempt))
-	return released || r.isOthersFile(f.Disk)
-}
-
 // deleteNamesake deletes the file that an attempt created under an adopted disk's path. It leaves a file that isn't
 // provably that one: if the creation wasn't committed, only an empty file of the right size is.
 func (r *Runner) deleteNamesake(ctx context.Context, f journal.File) error {
-	if r.isOthersNamesake(f) {
+	if r.isOthersFile(f.Disk) {
 		return nil
 	}
 	d, at, i, token := f.Disk, f.Ref, f.Of, f.Attempt
@@ -168,16 +148,10 @@ func (r *Runner) deleteNamesake(ctx context.Context, f journal.File) error {
 			return nil
 		}
 	}
-	switch dropping := journal.FileStep(journal.StepDropping, i, token); {
-	case r.canCommit() && !r.isCommitted(dropping):
-		err = r.commitStep(ctx, dropping)
-	case r.canCommit(), d.Borrowed, r.env.Record.State().Level < state.LevelIdentity:
+	if dropping := journal.FileStep(journal.StepDropping, i, token); r.isCommitted(dropping) {
 		err = r.doubtName(ctx, d.Path)
-	default: // Nothing can be committed about a deletion.
-		if r.isCommitted(dropping) {
-			err = r.doubtName(ctx, d.Path)
-		}
-		return cmp.Or(err, r.trashFile(ctx, at, v, "its migration was given up"))
+	} else {
+		err = r.commitStep(ctx, dropping)
 	}
 	if err != nil {
 		return err
@@ -198,7 +172,7 @@ func (r *Runner) leaveNamesake(ctx context.Context, f journal.File) error {
 	r.warn(fmt.Sprintf("%[1]s on %[2]s is not deleted: this migration was interrupted while it created a volume of that "+
 		"name, and can't prove that this is the one; unless you made it, remove it there with `lvremove %[3]s`",
 		f.Disk.Path, r.hostName(f.Ref.Host), advise.Quote(f.Disk.Path)), "code", LogCopyLeft, "path", f.Disk.Path)
-	return r.commitFact(ctx, step)
+	return r.commitOnce(ctx, step)
 }
 
 // provideBorrowed makes sure that the destination has a file that the guest only reads, such as an ISO file. The

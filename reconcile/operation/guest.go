@@ -19,9 +19,7 @@ func (r *Runner) describeGuest(ctx context.Context) (g state.BackupGuest, err er
 	if g.Root != nil { // The spec may have changed during the run.
 		g.Root.Properties = r.inst.InheritedProperties(r.wantedImage(r.inst.Image))
 	}
-	if r.env.Record.State().Level >= state.LevelRealSize {
-		g.PCI = r.knownPCI(r.inst).OfNICs()
-	}
+	g.PCI = r.knownPCI(r.inst).OfNICs()
 	g.Keys = r.env.Record.State().KeysOf(r.inst)
 	g.Properties, err = r.hardwareProperties(ctx)
 	if err != nil {
@@ -46,7 +44,7 @@ func (r *Runner) currentDocument(ctx context.Context) ([]byte, error) {
 
 // noteGuest completes the snapshot of an instance with describeGuest.
 func (r *Runner) noteGuest(ctx context.Context) error {
-	if r.op.Volume != nil || r.env.Record.State().Level < state.LevelRealSize {
+	if r.op.Volume != nil {
 		return nil
 	}
 	g, err := r.describeGuest(ctx)

@@ -53,7 +53,7 @@ func watchHealth(ctx context.Context, r *Runner) error {
 		if want := r.watch(); renews && (want.AutoRevert || want.Ready == nil) {
 			err = r.commitOnce(ctx, stepUnhealthy)
 		}
-		if err == nil && r.env.Record.State().Level >= state.LevelRealSize {
+		if err == nil {
 			err = r.commitStep(ctx, state.StepNotReady+lack)
 		}
 		if err != nil {
@@ -77,10 +77,10 @@ func (r *Runner) awaitAfterUndo(ctx context.Context, o Outcome) Outcome {
 	if !r.isCommitted(stepUnhealthy) || r.watch().Ready == nil {
 		return o
 	}
-	err := r.commitFact(ctx, stepUndone)
+	err := r.commitOnce(ctx, stepUndone)
 	if err == nil && !r.isCommitted(state.StepReadyAgain) {
 		if lack, unseen := (&guestWatch{r: r}).run(ctx); lack == "" && unseen == nil {
-			err = r.commitFact(ctx, state.StepReadyAgain)
+			err = r.commitOnce(ctx, state.StepReadyAgain)
 		}
 	}
 	if ctx.Err() != nil || errors.Is(err, ErrLost) {
@@ -103,7 +103,7 @@ func (r *Runner) watch() state.Watch {
 // isSuperseded reports whether another rebuild of the guest waits for this one, so that its readiness doesn't matter.
 func (r *Runner) isSuperseded() bool {
 	st := r.env.Record.State()
-	return r.op.Action == state.Rebuild && st.Level >= state.LevelRealSize && slices.ContainsFunc(st.WithDependents([]string{r.op.ID}), func(id string) bool {
+	return r.op.Action == state.Rebuild && slices.ContainsFunc(st.WithDependents([]string{r.op.ID}), func(id string) bool {
 		next, _ := st.Operations.Get(id)
 		return id != r.op.ID && next.Action == state.Rebuild && next.Instance == r.addressIn(st)
 	})

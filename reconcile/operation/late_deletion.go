@@ -19,32 +19,15 @@ import (
 // maxDeletionSteps limits the steps about a file whose deletion is refused again and again. The file then stays doomed.
 const maxDeletionSteps = 16
 
-// operationFile is a file as one operation knows it.
-type operationFile struct {
-	operation string
-	file      disk.Ref
-}
-
-// isDoomed reports whether a deletion of the file may still take effect.
-func (r *Runner) isDoomed(at disk.Ref) bool {
-	_, uncommitted := r.env.deleting.Load(operationFile{r.op.ID, at})
-	return uncommitted || r.journal().MayBeDeleted(at)
-}
-
 // sendDeletion calls send, which deletes the file. A disk of a migration is first marked as doomed.
 func (r *Runner) sendDeletion(ctx context.Context, at disk.Ref, send func() error) error {
-	if !r.isMigratedDisk(at) || r.isDoomed(at) { // The answer to this call says nothing about an earlier one.
+	if !r.isMigratedDisk(at) || r.journal().MayBeDeleted(at) { // The answer to this call says nothing about an earlier one.
 		return send()
 	}
-	if !r.canCommit() {
-		r.env.deleting.Store(operationFile{r.op.ID, at}, true)
-	} else if err := r.commitStep(ctx, r.journal().DeletingStep(at)); err != nil {
+	if err := r.commitStep(ctx, r.journal().DeletingStep(at)); err != nil {
 		return err
 	}
 	err := send()
-	if isUnanswered(err) {
-		_ = r.commitFact(ctx, journal.UnansweredDeletionStep(at)) // Only a leader of an earlier release needs it.
-	}
 	isGoneForGood := err == nil && at.Host != r.op.To // At the destination, libvirt may create the file again.
 	if isGoneForGood || isUnanswered(err) || ctx.Err() != nil || len(r.journal().DeletionSteps(at)) > maxDeletionSteps {
 		return err
@@ -57,11 +40,10 @@ func (r *Runner) sendDeletion(ctx context.Context, at disk.Ref, send func() erro
 
 // clearDoom notes that no deletion of the file is under way any more.
 func (r *Runner) clearDoom(ctx context.Context, at disk.Ref) error {
-	r.env.deleting.Delete(operationFile{r.op.ID, at})
 	if !r.journal().MayBeDeleted(at) {
 		return nil
 	}
-	return r.commitFact(ctx, r.journal().DeletionAnsweredStep(at))
+	return r.commitOnce(ctx, r.journal().DeletionAnsweredStep(at))
 }
 
 // isMigratedDisk reports whether a file is the original or a copy of a disk that the guest of a migration writes to.
@@ -77,7 +59,7 @@ func (r *Runner) isMigratedDisk(at disk.Ref) bool {
 // checkNoLateArrival fails if a late migration could still put the guest on a doomed file. Such a file must not go to
 // the trash: the operation would end, and nothing would remember the deletion when the guest arrives.
 func (r *Runner) checkNoLateArrival(ctx context.Context, at disk.Ref) error {
-	if r.op.Kind != state.Live || at.Host != r.op.To || r.isCommitted(state.StepMoved) || !r.isDoomed(at) {
+	if r.op.Kind != state.Live || at.Host != r.op.To || r.isCommitted(state.StepMoved) || !r.journal().MayBeDeleted(at) {
 		return nil
 	}
 	doomed, _ := r.journal().EntryOf(at)
@@ -97,7 +79,7 @@ func (r *Runner) checkNoLateArrival(ctx context.Context, at disk.Ref) error {
 // checkNoLateDeletion freezes a guest that has arrived on a doomed file.
 func (r *Runner) checkNoLateDeletion() error {
 	for _, at := range r.copiedRefs(r.op.To, r.journal().DestDisks()) {
-		if r.isDoomed(at) {
+		if r.journal().MayBeDeleted(at) {
 			return fmt.Errorf("%w: %s arrived on %s late, and an unanswered deletion may still hit %s; its files on %s "+
 				"are kept, and only a restart of libvirt on %[3]s is sure to end that call",
 				ErrFrozen, r.inst.Address, r.hostName(r.op.To), at.Path(), r.hostName(r.op.From))

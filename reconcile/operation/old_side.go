@@ -102,7 +102,7 @@ func settleOnDest(ctx context.Context, r *Runner) error {
 func (r *Runner) settle(ctx context.Context, s Sides) error {
 	if s.Old.IsInUse() || s.Old.Written == newest.Yes || s.Old.Found != nil && s.Old.Written == newest.Maybe ||
 		isAnyOf(s.Old.Err, ErrForeign, ErrAhead) {
-		if err := r.commitFact(ctx, journal.StepRanAtSource); err != nil {
+		if err := r.commitOnce(ctx, journal.StepRanAtSource); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (r *Runner) keepPCI(ctx context.Context, addresses hypervisor.PCIAddresses)
 	r.pci = addresses
 	st := r.env.Record.State()
 	recorded, ok := st.Instances.Get(string(r.addressIn(st)))
-	if !ok || recorded.UUID != r.inst.UUID || st.Level < state.LevelRealSize || maps.Equal(recorded.PCI, r.pci) {
+	if !ok || recorded.UUID != r.inst.UUID || maps.Equal(recorded.PCI, r.pci) {
 		return nil
 	}
 	if _, isOperation := st.Operations.Get(r.op.ID); !isOperation || r.base.CheckLeader() != nil {

@@ -124,7 +124,7 @@ func forceOff(ctx context.Context, r *Runner) error {
 	if may, err := r.mayCutPower(ctx); !may {
 		return err
 	}
-	if !r.isHard() && !r.isOvertaken() && r.canCommit() && !r.isCommitted(state.StepForced) {
+	if !r.isHard() && !r.isOvertaken() && !r.isCommitted(state.StepForced) {
 		r.log.Warn("it didn't shut down in time: its power is cut", "after", r.shutdownRules().Wait)
 		if err := r.commitStep(ctx, state.StepForced); err != nil {
 			return err

@@ -47,7 +47,7 @@ func putBlankFilesBack(ctx context.Context, r *Runner) error {
 func (r *Runner) putImagesBackForStart(ctx context.Context, host spec.Address) error {
 	inst := r.inst
 	switch {
-	case r.op.Action == state.Create && r.op.Kind != state.Undelete, r.env.Record.State().Level < state.LevelDrift:
+	case r.op.Action == state.Create && r.op.Kind != state.Undelete:
 		return nil
 	case host != inst.Host && r.isBeingUndone():
 		return nil

@@ -62,7 +62,7 @@ func ensureDestImage(ctx context.Context, r *Runner) error {
 				ErrImage, image.Name, (got.Bytes+mib-1)/mib, r.inst.Address, d.Bytes/mib)
 		}
 	}
-	r.inst.TakeImage(image, r.env.Record.State().Level)
+	r.inst.TakeImage(image)
 	r.inst.ImageDigest = got.Digest
 	r.backing = got
 	return nil
@@ -80,7 +80,7 @@ func chooseDrive(ctx context.Context, r *Runner) error {
 	j := r.journal()
 	has, wants := len(j.Disks(hypervisor.DiskConfig)) > 0, r.newDriveKind().Type != spec.NoConfigDrive
 	isChosen := len(j.Attempts()) > 0 || j.IsCommitted(journal.StepNoDrive) || j.IsCommitted(journal.StepNewDrive)
-	if has == wants || isChosen || r.inst.IsVolumeBacked() || r.env.Record.State().Level < state.LevelDrift {
+	if has == wants || isChosen || r.inst.IsVolumeBacked() {
 		return nil
 	}
 	step := journal.StepNoDrive

@@ -30,7 +30,7 @@ type Prospect struct {
 // addDeletions sets Doomed and GivenUp.
 func (p *Prospect) addDeletions(r *Runner) {
 	add := func(at disk.Ref, isGivenUp bool) {
-		if r.isDoomed(at) {
+		if r.journal().MayBeDeleted(at) {
 			p.Doomed = append(p.Doomed, at)
 		} else if isGivenUp {
 			p.GivenUp = append(p.GivenUp, at)

@@ -124,7 +124,7 @@ func settleUnderLayers(ctx context.Context, r *Runner) error {
 func mergeAtDest(ctx context.Context, r *Runner) error {
 	err := r.guest().MergeLayersOn(ctx, r.op.To, r.journal().DestDisks())
 	for _, f := range r.journal().Files() {
-		if err != nil && f.Latest && f.Of >= 0 && r.isDoomed(f.Ref) {
+		if err != nil && f.Latest && f.Of >= 0 && r.journal().MayBeDeleted(f.Ref) {
 			return err // The guest must not stay on a layer that may vanish.
 		}
 	}

@@ -184,7 +184,7 @@ func (r *Runner) abandonFile(ctx context.Context, f journal.File, undoCause erro
 // isProvenOurs reports whether a file may go to the trash without a look at it.
 func (r *Runner) isProvenOurs(f journal.File) bool {
 	return !f.Is(journal.Namesake) || r.isCommitted(journal.FileStep(journal.StepMade, f.Of, f.Attempt)) &&
-		!f.Disk.Borrowed && !r.isOthersNamesake(f)
+		!f.Disk.Borrowed && !r.isOthersFile(f.Disk)
 }
 
 // strandedDisks returns the files that an undone operation may have left on a dead host, for Outcome.Left. The record
@@ -197,7 +197,7 @@ func (r *Runner) strandedDisks(host spec.Address) (left []state.Disk) {
 			return nil
 		}
 	}
-	if r.journal().HasRecordedReplacements() || r.env.Record.State().Level < state.LevelLifecycle {
+	if r.journal().HasRecordedReplacements() {
 		return nil
 	}
 	isStranded := func(f journal.File) bool { return f.Ref.Host == host && r.isProvenOurs(f) }
@@ -212,17 +212,11 @@ func (r *Runner) strandedDisks(host spec.Address) (left []state.Disk) {
 	return left
 }
 
-// unusedCopies returns the copies that a move between pools leaves when its host dies, for Outcome.Left. Below
-// LevelRealSize it only warns of one that may be all that is left of a disk, because the trash would let it expire.
+// unusedCopies returns the copies that a move between pools leaves when its host dies, for Outcome.Left.
 func (r *Runner) unusedCopies() (left []state.Disk) {
-	st := r.env.Record.State()
 	for _, f := range r.journal().MovedFiles() {
 		switch {
 		case !f.HoldsData(), f.Latest && f.Stage == journal.Current, !f.Latest && f.Stage < journal.Offered:
-		case f.Latest && st.Level < state.LevelRealSize && st.MayHaveOnlyCopies(r.operationIn(st)):
-			r.warn(fmt.Sprintf("%s stays as a copy of %s, and may be incomplete, because %s was fenced during "+
-				"the move; delete it by hand once you can read the original", f.Disk.Path, r.inst.Disks[f.Of].Path,
-				r.hostName(r.inst.Host)), "code", LogCopyLeft, "path", f.Disk.Path)
 		default:
 			left = append(left, f.Disk)
 		}

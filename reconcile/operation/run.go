@@ -250,19 +250,6 @@ func (r *Runner) commitStep(ctx context.Context, step string) error {
 	return nil
 }
 
-// canCommit reports whether the record takes steps. Below LevelRealSize it takes none from a revoking operation.
-func (r *Runner) canCommit() bool {
-	return r.op.Phase != state.Revoking || r.env.Record.State().Level >= state.LevelRealSize
-}
-
-// commitFact commits something that the run has seen or is about to do, once, if the record takes it.
-func (r *Runner) commitFact(ctx context.Context, step string) error {
-	if !r.canCommit() {
-		return nil
-	}
-	return r.commitOnce(ctx, step)
-}
-
 // handleFailure decides the outcome after the nth step has failed, and undoes the operation if possible.
 func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause error) Outcome {
 	reached := seq.Steps[:n]
@@ -384,7 +371,7 @@ func (r *Runner) undoStep(ctx context.Context, s Step, cause error) error {
 		r.base.DoubtClaims()
 		return s.Undo(ctx, r)
 	})
-	if !errors.As(err, new(deletionError)) || r.env.Record.State().Level < state.LevelIdentity {
+	if !errors.As(err, new(deletionError)) {
 		return err
 	}
 	r.undoErr = cause

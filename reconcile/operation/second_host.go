@@ -30,8 +30,7 @@ func checkSecondHost(ctx context.Context, r *Runner) error {
 	if err := deleteSharedProbes(ctx, r); err != nil {
 		return err
 	}
-	if r.env.Record.State().Level < state.LevelDefaults || r.op.Phase == state.Revoking || r.isCommitted("define") ||
-		r.isCommitted(state.StepMoved) {
+	if r.op.Phase == state.Revoking || r.isCommitted("define") || r.isCommitted(state.StepMoved) {
 		return nil
 	}
 	host, pools, asked := r.journal().ProbeHost(), r.journal().SharedPools(), map[hypervisor.Pool]bool{}

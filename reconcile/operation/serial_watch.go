@@ -37,7 +37,7 @@ func (r *Runner) markSerialLog(ctx context.Context, host spec.Address) error {
 	if err != nil {
 		return err
 	}
-	return r.commitFact(ctx, fmt.Sprintf("%s%d %s", state.StepSerialMark, size, host))
+	return r.commitOnce(ctx, fmt.Sprintf("%s%d %s", state.StepSerialMark, size, host))
 }
 
 // restart forgets what the guest wrote before it rebooted.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -131,7 +130,7 @@ func verifyDiskImages(ctx context.Context, r *Runner) error {
 func (r *Runner) digestsLike(digest string) transfer.Algorithm {
 	_, isClients := r.env.Record.State().Objects.Get(string(r.op.Instance))
 	if digest == "" && !isClients {
-		return r.digestsSince(state.LevelDrift)
+		return transfer.Pieces
 	}
 	return transfer.AlgorithmOf(digest)
 }

@@ -140,7 +140,7 @@ func verifySnapshot(ctx context.Context, r *Runner) error {
 	if !ok {
 		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, r.inst.Address)
 	}
-	read, err := r.verifyCopy(ctx, r.refOf(r.inst.Host, image), image, r.digestsSince(state.LevelRealSize))
+	read, err := r.verifyCopy(ctx, r.refOf(r.inst.Host, image), image, transfer.Pieces)
 	if err != nil {
 		return err
 	}

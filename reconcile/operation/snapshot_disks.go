@@ -185,7 +185,7 @@ func verifyParts(ctx context.Context, r *Runner) error {
 			taken.Of.Bytes = min(p.Bytes, recorded)
 		}
 		if !p.IsInstant() && !r.op.Snapshot.Temporary {
-			read, err := r.verifyCopy(ctx, p.To, taken.Disk, r.digestsSince(state.LevelRealSize))
+			read, err := r.verifyCopy(ctx, p.To, taken.Disk, transfer.Pieces)
 			if err != nil {
 				return fmt.Errorf("%s: %w", p.Name, err)
 			}

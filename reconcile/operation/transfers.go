@@ -32,15 +32,6 @@ func (r *Runner) copierUUID() string {
 	return r.inst.UUID
 }
 
-// digestsSince returns the algorithm for a new digest, given the level from which its place in the record takes those
-// that hosts compute.
-func (r *Runner) digestsSince(level uint32) transfer.Algorithm {
-	if r.env.Record.State().Level < level {
-		return transfer.SHA256
-	}
-	return transfer.Pieces
-}
-
 // verifyCopy reads the whole copy of a disk, checks its format and size, and returns it with the digest that identifies
 // it from then on. Of a volume that is no file it checks only the size, because its zeros would be read too.
 func (r *Runner) verifyCopy(

@@ -112,7 +112,7 @@ func (r *Runner) mayClear(ctx context.Context, h hypervisor.Host) (bool, error) 
 		return false, nil
 	case err != nil, claim.Cluster != r.cluster:
 		return false, err
-	case claim.Epoch > min(r.op.Epoch, r.env.Record.State().WorkedIn()):
+	case claim.Epoch > min(r.op.Epoch, r.env.Record.State().Epoch):
 		return false, r.access().EnsureClaim(ctx, r.op.From, h) // It says whether the leader or the record is outdated.
 	}
 	return true, r.base.CheckLeader()

@@ -14,15 +14,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// judgesStarts reports whether the operation is about an adopted guest, in a record that knows obstacles to starts.
-func (r *Runner) judgesStarts() bool {
-	return r.inst != nil && r.inst.Found != nil && r.env.Record.State().Level >= state.LevelDrift
+// isAdopted reports whether the operation is about an adopted guest.
+func (r *Runner) isAdopted() bool {
+	return r.inst != nil && r.inst.Found != nil
 }
 
 // checkMayShutDown refuses to shut down an adopted guest that couldn't start again. Every operation passes here before
 // its first step. The plan has asked the same, but the host may have changed since.
 func (r *Runner) checkMayShutDown(ctx context.Context) error {
-	if !r.op.ShutsDown() || !r.judgesStarts() || r.journal().HasSteps() {
+	if !r.op.ShutsDown() || !r.isAdopted() || r.journal().HasSteps() {
 		return nil
 	}
 	d, err := r.readDomain(ctx, r.inst.Host, r.inst.Generation)
@@ -65,7 +65,7 @@ func (r *Runner) checkMayShutDown(ctx context.Context) error {
 // checkSameDevices refuses to start an adopted guest on a name such as /dev/sdb, unless this run has seen the guest
 // have it open on that host. Every start passes here.
 func (r *Runner) checkSameDevices(ctx context.Context, host spec.Address) error {
-	if !r.judgesStarts() || r.hadDevicesOpen && r.op.Action != state.Migrate {
+	if !r.isAdopted() || r.hadDevicesOpen && r.op.Action != state.Migrate {
 		return nil
 	}
 	h, d, err := r.readUnchecked(ctx, host)

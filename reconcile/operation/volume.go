@@ -95,7 +95,7 @@ func (r *Runner) checkNotSuspended(p hypervisor.Power) error {
 func createVolume(ctx context.Context, r *Runner) error {
 	v := r.op.Volume
 	exists, err := volumeExists(ctx, r)
-	if err == nil && !exists && r.env.Record.State().Level >= state.LevelRealSize {
+	if err == nil && !exists {
 		err = r.commitOnce(ctx, state.StepFilling+disk.NameOf(v.Path))
 	}
 	if err != nil {
@@ -211,8 +211,7 @@ func undoPlug(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	if d.Power == hypervisor.PowerPaused && slices.Contains(d.Disks, r.op.Volume.Path) &&
-		r.env.Record.State().Level >= state.LevelIdentity {
+	if d.Power == hypervisor.PowerPaused && slices.Contains(d.Disks, r.op.Volume.Path) {
 		return errArrived
 	}
 	return unplugVolume(ctx, r)

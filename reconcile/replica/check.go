@@ -41,9 +41,6 @@ type damage struct {
 	isLost bool   // no guest could start on them
 }
 
-// canDoubt reports whether the record has room for doubts and comparisons.
-func (rd *round) canDoubt() bool { return rd.Record.State().Level >= state.LevelFailover }
-
 // checkFiles looks at the files of the copy, and puts back the images that they stand on. A disk that has lost a file
 // leaves the copy, and one whose file was written to is in doubt. It then returns errReplicaBroken.
 func (rd *round) checkFiles(ctx context.Context) error {
@@ -55,7 +52,7 @@ func (rd *round) checkFiles(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if why = cmp.Or(why, found.why); found.isLost || found.why != "" && !rd.canDoubt() {
+		if why = cmp.Or(why, found.why); found.isLost {
 			lost.Disks = append(lost.Disks, d)
 		} else {
 			d.Doubt = cmp.Or(d.Doubt, found.why)

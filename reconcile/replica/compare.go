@@ -50,7 +50,7 @@ func (rd *round) comparisonTime() time.Time {
 // isDue reports whether the round should compare a range of a disk.
 func (rd *round) isDue(d roundDisk) bool {
 	switch {
-	case d.isFull || !rd.canDoubt():
+	case d.isFull:
 		return false
 	case rd.scheduler == nil:
 		return d.was.Compared.Before(rd.comparesSince)

@@ -394,7 +394,7 @@ func (rd *round) describeCopy(ctx context.Context, d roundDisk) (copied state.Re
 	if !d.isFull {
 		copied.Base, copied.Layer = d.was.Base, d.arrived
 		copied.Compared, copied.Comparing = d.was.Compared, d.was.Comparing
-	} else if rd.canDoubt() { // The file was verified when it arrived.
+	} else { // The file was verified when it arrived.
 		copied.Compared = rd.comparisonTime()
 	}
 	copied.Fingerprint, err = rd.fingerprintTop(ctx, rd.replica.Host, copied)

@@ -52,9 +52,6 @@ type Routes interface {
 	Forget(from, to spec.Address)
 }
 
-// hasRealSize reports whether all members know the steps and checksums with which hosts work on stored files.
-func (e *Env) hasRealSize() bool { return e.State().Level >= state.LevelRealSize }
-
 func (e *Env) hostName(address spec.Address) string {
 	if desired := e.State().Desired; desired != nil && desired.Index.Hosts[address] != nil {
 		return desired.Index.Hosts[address].Name

@@ -96,7 +96,7 @@ func (req Request) facts() Facts {
 		From: End{true, top.Format}, To: End{disk.AreFiles(req.To.Pool), req.Format},
 		OnHost: len(from.Files) > 0, AtController: len(from.Stored) > 0,
 		Exact: req.Exact, Small: req.Small, NeedsSHA256: req.needsSHA256(),
-		Long: len(from.Stored) > mostMerged, MaySend: true, MayLoad: true,
+		Long: len(from.Stored) > mostMerged, MayLoad: true,
 	}
 	if f.OnHost {
 		f.From.IsFile, f.Reach = disk.AreFiles(from.Files[0].At.Pool), reachOf(from.Files[0].At, req.To)

@@ -18,8 +18,8 @@ type Facts struct {
 	NeedsSHA256 bool
 	// Long says that the source has more than mostMerged files.
 	Long bool
-	// MaySend says that the record allows SendVolume, and MayLoad that the target's host has LoadCopies.
-	MaySend, MayLoad bool
+	// MayLoad says that the target's host has LoadCopies.
+	MayLoad bool
 }
 
 // End describes the source or the target.
@@ -81,7 +81,6 @@ type Detour string
 const (
 	NoFile     Detour = "hosts send only files to each other, and no logical volumes"
 	OldDigest  Detour = "no host can compute the kind of checksum that is recorded for it"
-	OldRecord  Detour = "the record's feature level is too low for the hosts to copy it"
 	NoFileRoom Detour = "its files would need room on the system disk of the target's host"
 	LongChain  Detour = "its chain is so long that a host would take longer to merge it"
 )
@@ -102,9 +101,6 @@ func Choose(f Facts) Route {
 	areFiles := f.From.IsFile && f.To.IsFile
 	fitsAsItIs := f.From.Format == f.To.Format && (f.Shape == Standalone || f.Shape == Overlay && areFiles)
 	keepsBytes := f.Exact && fitsAsItIs && areFiles
-	if !f.MaySend && !f.Small && f.From.Format != disk.CopyFormat { // A raw file has nothing but its data.
-		keepsBytes = false
-	}
 	if f.Reach != Apart && !keepsBytes {
 		return Route{Convert: true}
 	}
@@ -120,8 +116,6 @@ func Choose(f Facts) Route {
 		r.Carrier, r.Detour = Relay, NoFile
 	case f.NeedsSHA256 && f.Reach == Apart && fitsAsItIs:
 		r.Carrier, r.Detour = Relay, OldDigest
-	case !f.MaySend:
-		r.Carrier, r.Detour = Relay, OldRecord
 	default:
 		r.Carrier = Send
 	}

@@ -16,7 +16,7 @@ func allFacts() iter.Seq[Facts] {
 			}
 			f := Facts{
 				From: ends[next(3)], To: ends[next(3)], Reach: Reach(next(3)), Shape: Shape(next(5)),
-				OnHost: next(2) == 1, Exact: next(2) == 1, Small: next(2) == 1, MaySend: next(2) == 1, MayLoad: next(2) == 1,
+				OnHost: next(2) == 1, Exact: next(2) == 1, Small: next(2) == 1, MayLoad: next(2) == 1,
 				NeedsSHA256: next(2) == 1, Long: next(2) == 1,
 			}
 			f.AtController = f.Shape == FullBackup || f.Shape == Increments
@@ -39,7 +39,7 @@ func follow(f Facts, r Route) string {
 	switch readsStored := r.Carrier == Load || r.Carrier == Upload; {
 	case readsStored && (!f.AtController || r.Pack), !readsStored && !f.OnHost:
 		return "nobody can read the source in that way"
-	case r.Carrier == Load && (!f.MayLoad || r.Convert), r.Carrier == Send && !f.MaySend:
+	case r.Carrier == Load && (!f.MayLoad || r.Convert):
 		return "it uses an ability that is missing"
 	case r.Carrier == Load:
 		return ""
@@ -93,7 +93,7 @@ func TestEveryRouteIsSparing(t *testing.T) {
 				t.Errorf("%+v takes %+v, although %s", f, r, rule)
 			}
 		}
-		if f.OnHost && f.MaySend && !f.Small && !f.Long && (f.Reach != Apart || areFiles && !f.NeedsSHA256) {
+		if f.OnHost && !f.Small && !f.Long && (f.Reach != Apart || areFiles && !f.NeedsSHA256) {
 			check(!passesController, "the hosts can copy it")
 		}
 		if f.OnHost && !f.Small {
@@ -109,7 +109,7 @@ func TestEveryRouteIsSparing(t *testing.T) {
 			check(r.KeepsBytes(), "snapshots and bitmaps inside the file must stay")
 		}
 		if r.Carrier == Send && f.Reach == Apart { // A refused send falls back to the relay in the middle of the route.
-			f.MaySend = false
+			f.Small = true
 			relayed := Choose(f)
 			check(relayed.Carrier == Relay && relayed.Pack == r.Pack && relayed.Convert == r.Convert,
 				"the relay must fit the same legs")

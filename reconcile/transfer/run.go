@@ -22,7 +22,6 @@ type transfer struct {
 // isn't a host's answer, a host may still write to the target until CleanUp, so the next try needs another name.
 func (e *Env) Run(ctx context.Context, req Request) error {
 	facts := req.facts()
-	facts.MaySend, facts.MayLoad = e.hasRealSize() || e.CallerEndsCopiers, e.hasRealSize()
 	t := &transfer{Env: e, Request: req, route: Choose(facts)}
 	if facts.Reach == TargetHost {
 		t.From.Files = slices.Clone(t.From.Files)
@@ -68,7 +67,7 @@ func (t *transfer) prepare(ctx context.Context) error {
 func (t *transfer) mayLoadAfter(err error) bool {
 	gaveUp := errors.Is(err, hypervisor.ErrRefused) || errors.Is(err, hypervisor.ErrAborted) ||
 		errors.Is(err, hypervisor.ErrUnsupported)
-	return gaveUp && !hypervisor.IsUnanswered(err) && len(t.From.Stored) > 1 && !t.readsStored() && t.hasRealSize()
+	return gaveUp && !hypervisor.IsUnanswered(err) && len(t.From.Stored) > 1 && !t.readsStored()
 }
 
 func (t *transfer) readsStored() bool { return t.route.Carrier == Load || t.route.Carrier == Upload }

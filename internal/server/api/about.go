@@ -28,7 +28,7 @@ func (h *Handler) registerAboutRoutes() {
 			OK: self || leader != "", Leads: self, Leader: leader, Index: h.Planner.State().Index,
 		})
 	})
-	register(h, viewers().onAnyMember().forStacks(), huma.Operation{
+	register(h, viewers().onAnyMember().atAnyLevel().forStacks(), huma.Operation{
 		OperationID: "identity", Method: http.MethodGet, Path: "/v1/identity", Tags: []string{"about"},
 		Summary: "Who answers, and which fleet it is about",
 	}, func(ctx context.Context, _ *struct{}) (*out[wire.Identity], error) {

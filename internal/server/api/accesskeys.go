@@ -65,14 +65,7 @@ type AccessKeys struct {
 	record state.State
 }
 
-func (a AccessKeys) propose(ctx context.Context, command state.Command) error {
-	if err := a.h.requireLevel(ctx, state.LevelClients); err != nil {
-		return err
-	}
-	return a.h.propose(ctx, command)
-}
-
-// Create commits a new key, and returns it with its secret. The record must be at state.LevelClients.
+// Create commits a new key, and returns it with its secret.
 func (a AccessKeys) Create(ctx context.Context, sealer Sealer, req wire.AccessKeyRequest) (wire.AccessKey, error) {
 	token, stack, err := a.resolve(req)
 	if err != nil {
@@ -94,7 +87,7 @@ func (a AccessKeys) Create(ctx context.Context, sealer Sealer, req wire.AccessKe
 	}
 	made := describeAccessKey(&state.AccessKey{ID: put.ID, Stack: stack, Created: time.Now().UTC(), By: put.By}, token)
 	made.Secret = secret
-	return made, a.propose(ctx, state.Command{PutAccessKey: put})
+	return made, a.h.propose(ctx, state.Command{PutAccessKey: put})
 }
 
 // resolve returns the token and the stack of a new key.
@@ -137,13 +130,13 @@ func (a AccessKeys) List() wire.AccessKeys {
 	return found
 }
 
-// Revoke removes a key. The record must be at state.LevelClients.
+// Revoke removes a key.
 func (a AccessKeys) Revoke(ctx context.Context, id string) error {
 	key, token := a.record.AccessKey(strings.ToUpper(id))
 	if key == nil || !a.manages(token) {
 		return &wire.Error{Code: wire.CodeNotFound, Message: "you manage no access key " + id}
 	}
-	return a.propose(ctx, state.Command{RevokeAccessKey: &state.RevokeAccessKey{
+	return a.h.propose(ctx, state.Command{RevokeAccessKey: &state.RevokeAccessKey{
 		ID: key.ID, By: a.c.caller.String(), Request: a.c.requestID, From: a.c.caller.From,
 	}})
 }

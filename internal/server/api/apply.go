@@ -250,9 +250,9 @@ func (h *Handler) cancelPending(ctx context.Context, request string) error {
 		return &wire.Error{Code: CodeInvalid, Message: "name the request whose operations to cancel"}
 	}
 	c := callOf(ctx)
-	command := state.Cancel{Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String()}
-	if h.Record.State().Level >= state.LevelServed {
-		command.Request, command.From = c.requestID, c.caller.From
+	command := state.Cancel{
+		Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String(),
+		Request: c.requestID, From: c.caller.From,
 	}
 	return Withdraw(ctx, h.Record, command, func(st state.State) []string { return c.scope.Cancellable(st, request) })
 }

@@ -20,8 +20,8 @@ func (h *Handler) cancelOperations(
 	if req.Body.All == (len(req.Body.Targets) > 0) {
 		return nil, &wire.Error{Code: CodeInvalid, Message: "name either targets or all"}
 	}
-	if err := h.requireLevel(ctx, state.LevelRealSize); err != nil {
-		return nil, err
+	if h.Record == nil {
+		return nil, h.readOnlyError()
 	}
 	st := h.Record.State()
 	ids, err := scopeOf(ctx).SelectForCancel(st, req.Body.Targets)

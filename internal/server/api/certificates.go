@@ -32,8 +32,8 @@ type revocationInput struct {
 }
 
 func (h *Handler) revokeCertificate(ctx context.Context, req *revocationInput) (*out[wire.Revoked], error) {
-	if err := h.requireServedLevel(ctx); err != nil {
-		return nil, err
+	if h.Record == nil {
+		return nil, h.readOnlyError()
 	}
 	serial := state.SerialForm(req.Body.Serial)
 	if serial == "" {

@@ -24,9 +24,6 @@ func (h *Handler) registerConfigRoutes() {
 }
 
 func (h *Handler) listConfigBlocks(ctx context.Context, _ *struct{}) (*out[wire.ConfigBlocks], error) {
-	if err := h.requireLevel(ctx, state.LevelDrift); err != nil { // Each member goes by its own file until then.
-		return nil, err
-	}
 	found := wire.ConfigBlocks{Blocks: []wire.ConfigBlock{}}
 	for name, b := range h.Planner.State().ConfigBlocks.All() {
 		found.Blocks = append(found.Blocks, wire.ConfigBlock{
@@ -37,9 +34,6 @@ func (h *Handler) listConfigBlocks(ctx context.Context, _ *struct{}) (*out[wire.
 }
 
 func (h *Handler) deleteConfigBlock(ctx context.Context, req *idInput) (*out[struct{}], error) {
-	if err := h.requireLevel(ctx, state.LevelDrift); err != nil {
-		return nil, err
-	}
 	b, known := h.Planner.State().ConfigBlocks.Get(req.ID)
 	if !known {
 		return nil, &wire.Error{

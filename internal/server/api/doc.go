@@ -18,7 +18,7 @@
 //  4. List its role in policy_test.go, add a method to package client, and describe it in docs/reference/api.md.
 //
 // A route gets its caller from callOf. To read the record it embeds ReadParams in its input and is wrapped in
-// blocking. To write, it calls requireLevel and propose. It calls audit for an action that leaves no trace in the
+// blocking. To write, it calls propose. It calls audit for an action that leaves no trace in the
 // record, and watchCredentials if it keeps the connection open. Anything else that it needs from the controller becomes
 // a port.
 //

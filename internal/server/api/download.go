@@ -56,10 +56,6 @@ func (h *Handler) download(ctx context.Context, req *in[wire.DownloadRequest]) (
 		return nil, h.readOnlyError()
 	}
 	d, about, err := findDisk(h.Planner.State(), scopeOf(ctx), req.Body)
-	isInUse := d.Backup == nil && d.Snapshot == nil
-	if err == nil && isInUse {
-		err = h.requireLevel(ctx, state.LevelFailover)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +68,7 @@ func (h *Handler) download(ctx context.Context, req *in[wire.DownloadRequest]) (
 		defer cancel()
 		_, w := humago.Unwrap(hc)
 		s, finish := beginPieces(ctx, w, cancel)
-		if isInUse {
+		if d.Backup == nil && d.Snapshot == nil { // The disk is in use.
 			d.Take = func(ctx context.Context, name string) (err error) {
 				about.At, err = h.takeCopy(ctx, s, req.Body.By, plan.Ask{
 					Action: plan.AskSnapshot, Instance: d.Of, Name: name, Disk: d.Disk, Download: true,

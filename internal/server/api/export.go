@@ -43,9 +43,6 @@ func (h *Handler) buildExport(ctx context.Context) (*export.Folder, error) {
 	case !scopeOf(ctx).Selected:
 		return nil, &wire.Error{Code: CodeInvalid, Message: "which stack? Name it in " + wire.StackHeader}
 	}
-	if err := h.requireLevel(ctx, state.LevelClients); err != nil {
-		return nil, err
-	}
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}

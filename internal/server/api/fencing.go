@@ -36,13 +36,6 @@ func (h *Handler) switchHost(
 	if !ok {
 		return nil, h.readOnlyError()
 	}
-	level := state.LevelTeams
-	if req.NoAutostart {
-		level = state.LevelFailover
-	}
-	if err := h.requireLevel(ctx, level); err != nil {
-		return nil, err
-	}
 	st, address := h.Planner.State(), spec.Address(req.Address)
 	if st.HostMode(address) == "" {
 		return nil, &wire.Error{Code: CodeNotFound, Message: "the applied spec has no host at " + req.Address}

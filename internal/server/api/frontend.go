@@ -86,6 +86,9 @@ func (x *Exchange) serve(f Frontend, w http.ResponseWriter, r *http.Request) err
 	if err := h.Verify(r.Context()); err != nil {
 		return problem.NoLeader(err)
 	}
+	if err := h.checkFloor(r.Context(), logins()); err != nil {
+		return err
+	}
 	defer x.release()
 	c.header.Set("Cache-Control", "no-store") // Shared caches don't know that X-Auth-Token is a credential.
 	return f.Serve(w, r.WithContext(context.WithValue(r.Context(), callKey{}, c)), x)
@@ -126,9 +129,6 @@ func (x *Exchange) VerifyToken(ctx context.Context, text string) (auth.Caller, e
 
 // Login makes a session of the admitted caller. It returns the caller that the session stands for, and its secret text.
 func (x *Exchange) Login(ctx context.Context, lifetime time.Duration) (auth.Caller, string, error) {
-	if err := x.h.requireLevel(ctx, state.LevelClients); err != nil {
-		return auth.Caller{}, "", err
-	}
 	s, text := auth.NewSession()
 	s.Client, s.Owner = true, x.c.caller.Credential()
 	made, err := x.h.commitSession(ctx, &state.CreateSession{Session: s, Lifetime: lifetime})

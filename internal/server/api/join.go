@@ -77,9 +77,6 @@ func byHandError() error {
 
 // proposeEnroll commits a command on behalf of the caller.
 func (h *Handler) proposeEnroll(ctx context.Context, command state.Enroll) error {
-	if err := h.requireLevel(ctx, state.LevelRealSize); err != nil {
-		return err
-	}
 	c := callOf(ctx)
 	command.By, command.Request, command.From = cmp.Or(command.By, c.caller.String()), c.requestID, c.caller.From
 	return h.propose(ctx, state.Command{Enroll: &command})

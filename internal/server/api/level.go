@@ -2,67 +2,48 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api/problem"
 )
 
-// requireServedLevel is requireLevel for state.LevelServed, which most commands of the API need.
-func (h *Handler) requireServedLevel(ctx context.Context) error {
-	return h.requireLevel(ctx, state.LevelServed)
-}
-
-// requireLevel returns an error if the record is below the given level. Proposing a command of a higher level would
-// halt members that run older versions.
-func (h *Handler) requireLevel(ctx context.Context, need uint32) error {
-	if h.Record == nil {
-		return h.readOnlyError()
-	}
-	level := h.Record.State().Level
-	if level >= need {
+// checkFloor refuses a request that would read or change a record below the floor.
+func (h *Handler) checkFloor(ctx context.Context, p policy) error {
+	st := h.Planner.State()
+	if p.anyLevel || st.CheckFloor() == nil {
 		return nil
 	}
-	return h.nameOldMembers(ctx, &wire.Error{
-		Code: CodeOldMember,
-		Message: fmt.Sprintf("not every member supports this yet: the record is at level %d, this needs level %d",
-			level, need),
-	})
+	var members []wire.Member
+	if h.Members != nil && !p.anyone { // Strangers don't learn the members' versions.
+		members, _ = h.Members.Members(ctx)
+	}
+	return BelowFloorError(st.Level, members)
 }
 
-// nameOldMembers adds the names of the outdated members, and advice, to a CodeOldMember error. Other errors are
-// returned unchanged.
-func (h *Handler) nameOldMembers(ctx context.Context, err error) error {
-	e := *problem.AsError(err)
-	if e.Code != CodeOldMember || h.Members == nil {
-		return err
-	}
-	list, failed := h.Members.Members(ctx)
-	if failed != nil {
-		return errors.Join(err, failed)
-	}
+// BelowFloorError says what to upgrade while a cluster's record is below state.Floor. members may be empty.
+func BelowFloorError(level uint32, members []wire.Member) *wire.Error {
 	var old, unknown []string
-	for i := range list {
-		switch m := &list[i]; {
-		case m.Level == 0:
+	for _, m := range members {
+		if m.Level == 0 {
 			unknown = append(unknown, m.ID)
-		case m.Level <= h.Record.State().Level:
-			old = append(old, fmt.Sprintf("%s (novaplan %s, level %d)", m.ID, m.Version, m.Level))
+		} else if m.Level < state.Floor {
+			old = append(old, fmt.Sprintf("%s (novaplan %s)", m.ID, m.Version))
 		}
 	}
+	e := &wire.Error{Code: CodeOldMember, Message: fmt.Sprintf(
+		"the servers must be upgraded first: their record is at level %d, and this novaplan needs level %d",
+		level, state.Floor)}
 	if len(old) > 0 {
-		e.Detail = append(e.Detail,
-			"Too old: "+strings.Join(old, ", ")+". Install the novaplan of the others there, and try again.")
+		e.Detail = append(e.Detail, "Upgrade "+strings.Join(old, ", ")+". Guests keep running meanwhile.")
 	}
 	if len(unknown) > 0 {
 		e.Detail = append(e.Detail, "Not heard from: "+strings.Join(unknown, ", ")+
-			". Their feature levels must be known first: start them, or remove them for good.")
+			". Upgrade and start them, or remove each for good with `novaplan operator raft delete NAME`.")
 	}
-	if len(old)+len(unknown) == 0 {
-		e.Detail = append(e.Detail, "All members support it by now: try again in a moment.")
+	if len(e.Detail) == 0 {
+		e.Detail = []string{"`novaplan operator raft list` shows their versions. Once all are upgraded, try again."}
 	}
-	return &e
+	return e
 }

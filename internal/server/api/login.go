@@ -66,9 +66,6 @@ func (h *Handler) admitLogin(ctx context.Context, provider *sso.Provider, page s
 	if wait, ok := h.signOns.Take(auth.Caller{Kind: auth.Nobody, From: c.caller.From}.Key()); !ok {
 		return problem.TryLater(CodeTooMany, wait, "too many logins from here")
 	}
-	if h.requireLevel(ctx, state.LevelTeams) != nil { // Its details would tell strangers the members' versions.
-		return &wire.Error{Code: CodeOldMember, Message: "single sign-on works once all members are upgraded"}
-	}
 	return nil
 }
 
@@ -142,7 +139,7 @@ func (h *Handler) failLogin(ctx context.Context, err error) error {
 
 // commitLogin returns a new token of a person, and its secret.
 func (h *Handler) commitLogin(ctx context.Context, p *sso.Person, g wire.Grant) (*state.Token, string, error) {
-	if err := h.checkTokenStack(ctx, wire.TokenRequest{Role: g.Role, Stack: g.Stack}); err != nil {
+	if err := h.checkTokenStack(wire.TokenRequest{Role: g.Role, Stack: g.Stack}); err != nil {
 		return nil, "", err
 	}
 	id, secret, hash := auth.NewToken()

@@ -105,8 +105,8 @@ func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*
 		Step: planner.RollStep(body.Step), Version: body.Version, By: callOf(ctx).actor(body.By), Hosts: body.Hosts,
 		Digest: body.Digest, NoReboot: body.NoReboot, NoRebalance: body.NoRebalance,
 	}
-	err := h.requireLevel(ctx, state.LevelMaintenance)
-	if err == nil && body.Options != nil {
+	var err error
+	if body.Options != nil {
 		step.Options, err = parsePlanOptions(*body.Options)
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 func (h *Handler) registerMemberRoutes() {
-	register(h, viewers().orStale(), huma.Operation{
+	register(h, viewers().orStale().atAnyLevel(), huma.Operation{
 		OperationID: "members", Method: http.MethodGet, Path: "/v1/members", Tags: []string{"members"},
 		Summary: "The members of the cluster, as the leader knows them, or with stale the one that is asked",
 	}, func(ctx context.Context, _ *membersInput) (*out[wire.Members], error) {
@@ -25,7 +25,7 @@ func (h *Handler) registerMemberRoutes() {
 		list, err := h.Members.Members(ctx)
 		return &out[wire.Members]{Body: wire.Members{Members: list}}, err
 	})
-	register(h, admins(), huma.Operation{
+	register(h, admins().atAnyLevel(), huma.Operation{
 		OperationID: "remove-member", Method: http.MethodDelete, Path: "/v1/members/{id}", Tags: []string{"members"},
 		Summary: "Remove a member for good", DefaultStatus: http.StatusOK,
 	}, func(ctx context.Context, req *idInput) (*out[wire.Revoked], error) {
@@ -35,7 +35,7 @@ func (h *Handler) registerMemberRoutes() {
 		}
 		return h.revokeDerived(ctx, false, "member "+req.ID)
 	})
-	register(h, admins(), huma.Operation{
+	register(h, admins().atAnyLevel(), huma.Operation{
 		OperationID: "transfer-leader", Method: http.MethodPost, Path: "/v1/members/lead", Tags: []string{"members"},
 		Summary: "Hand leadership over",
 	}, func(ctx context.Context, req *transferInput) (*out[struct{}], error) {
@@ -48,7 +48,7 @@ func (h *Handler) registerMemberRoutes() {
 			"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}},
 		}
 	}
-	register(h, admins(), huma.Operation{
+	register(h, admins().atAnyLevel(), huma.Operation{
 		OperationID: "save-snapshot", Method: http.MethodGet, Path: "/v1/snapshot", Tags: []string{"members"},
 		Summary:   "A checksummed archive of the record",
 		Responses: map[string]*huma.Response{"200": {Description: "The archive", Content: archive()}},
@@ -127,7 +127,7 @@ func (h *Handler) restoreSnapshot(ctx context.Context, _ *struct{}) (*huma.Strea
 		if err != nil {
 			err = cmp.Or(archive.Err(), err)
 			archive.Drain()
-			problem.Write(w, h.nameOldMembers(ctx, err), requestIDOf(ctx))
+			problem.Write(w, err, requestIDOf(ctx))
 			return
 		}
 		h.audit(ctx, state.Note{Kind: "snapshot", Message: "record restored from a snapshot"})

@@ -52,7 +52,7 @@ func (h *Handler) Close(ctx context.Context) { h.notes.Close(ctx) }
 
 // commitNote makes one attempt to write a note. It does nothing if there is no record that can hold notes.
 func (h *Handler) commitNote(ctx context.Context, n *state.Note) error {
-	if h.Record == nil || h.Record.State().Level < state.LevelServed {
+	if h.Record == nil {
 		return nil
 	}
 	return h.sendNoteToLeader(ctx, n)

@@ -57,9 +57,6 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 	if h.Executor == nil {
 		return nil, h.readOnlyError()
 	}
-	if err := h.requireServedLevel(ctx); err != nil {
-		return nil, err
-	}
 	if req.Body.Spec == nil {
 		return nil, &wire.Error{Code: CodeInvalid, Message: "a plan that is left for approval must include its spec"}
 	}
@@ -103,8 +100,8 @@ type dropInput struct {
 }
 
 func (h *Handler) dropPlan(ctx context.Context, req *dropInput) (*out[struct{}], error) {
-	if err := h.requireServedLevel(ctx); err != nil {
-		return nil, err
+	if h.Record == nil {
+		return nil, h.readOnlyError()
 	}
 	c := callOf(ctx)
 	if _, ok := c.scope.Narrow(h.Planner.State()).Plans.Get(req.ID); !ok && c.scope.Confined {

@@ -21,6 +21,7 @@ type policy struct {
 	anyone      bool       // no authentication is required
 	anyMember   bool       // requests are never forwarded to the leader
 	stale       bool       // requests with ?stale=true aren't forwarded
+	anyLevel    bool       // it also works while the record is below state.Floor
 	membersOnly bool       // only other members are allowed
 	stackRole   state.Role // the lowest role of a stack's credential that is allowed; empty if none is
 	links       linkUse    // whether the session of a console link is allowed
@@ -35,7 +36,7 @@ const (
 	linksFirst              // even if the caller is logged in
 )
 
-func anyone() policy    { return policy{anyone: true, anyMember: true} }
+func anyone() policy    { return policy{anyone: true, anyMember: true, anyLevel: true} }
 func viewers() policy   { return policy{minRole: state.Viewer} }
 func operators() policy { return policy{minRole: state.Operator} }
 func admins() policy    { return policy{minRole: state.Admin} }
@@ -55,6 +56,9 @@ func (p policy) orStale() policy { p.stale = true; return p }
 
 // onAnyMember makes the member that receives a request serve it, for routes that describe that member.
 func (p policy) onAnyMember() policy { p.anyMember = true; return p }
+
+// atAnyLevel is for the routes with which an admin gets a cluster through an upgrade from an old release.
+func (p policy) atAnyLevel() policy { p.anyLevel = true; return p }
 
 // forStacks declares that a route heeds scopeOf, and so may serve the credentials of a stack.
 func (p policy) forStacks() policy { return p.forStacksFrom(p.minRole) }

@@ -35,9 +35,6 @@ func (h *Handler) resolveInstance(ctx context.Context, req *in[wire.ResolveReque
 	}
 	body.By = callOf(ctx).actor(body.By)
 	if body.Keep != "" {
-		if err := h.requireLevel(ctx, state.LevelRealSize); err != nil {
-			return nil, err
-		}
 		h.audit(ctx, state.Note{Kind: "instance", Address: spec.Address(body.Address), Message: "resolve requested"})
 		if h.Shared { // The merge of a large disk outlasts many a connection.
 			ctx = context.WithoutCancel(ctx)

@@ -137,6 +137,9 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 	if c.stale && c.caller.Revocable() && h.IsCatchingUp() {
 		return catchingUpError()
 	}
+	if err := h.checkFloor(r.Context(), p); err != nil {
+		return err
+	}
 	if p.stackRole != "" {
 		if err := h.selectScope(r, c); err != nil {
 			return err

@@ -166,13 +166,6 @@ func (h *Handler) startSession(
 
 // commitSession returns the new session or link as the record has it.
 func (h *Handler) commitSession(ctx context.Context, command *state.CreateSession) (*state.Session, error) {
-	level := uint32(state.LevelContent)
-	if command.Note.Tenant != "" {
-		level = state.LevelStacks
-	}
-	if err := h.requireLevel(ctx, level); err != nil {
-		return nil, err
-	}
 	err := h.propose(ctx, state.Command{CreateSession: command})
 	if refused, ok := errors.AsType[*state.Refusal](err); ok && refused.Code == state.Unknown {
 		return nil, loginError(auth.ErrLink) // another request has just redeemed it

@@ -28,8 +28,8 @@ func (h *Handler) registerSettingsRoutes() {
 }
 
 func (h *Handler) setSettings(ctx context.Context, req *in[wire.SetSettings]) (*out[wire.Settings], error) {
-	if err := h.requireServedLevel(ctx); err != nil {
-		return nil, err
+	if h.Record == nil {
+		return nil, h.readOnlyError()
 	}
 	for {
 		now := convert.FromSettings(h.Record.State().Settings)
@@ -73,14 +73,9 @@ func (h *Handler) replaceSettings(
 		}
 	}
 	c := callOf(ctx)
-	level := settings.Level()
 	set := &state.SetSettings{Settings: settings, By: c.caller.String(), Request: c.requestID, From: c.caller.From}
 	if was != nil {
-		before := convert.ToSettings(*was)
-		set.Was, level = &before, max(level, before.Level())
-	}
-	if err := h.requireLevel(ctx, level); err != nil {
-		return err
+		set.Was = new(convert.ToSettings(*was))
 	}
 	err := h.propose(ctx, state.Command{SetSettings: set})
 	var refused *state.Refusal

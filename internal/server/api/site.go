@@ -50,9 +50,6 @@ func (h *Handler) switchSite(
 	if !ok {
 		return nil, h.readOnlyError()
 	}
-	if err := h.requireLevel(ctx, state.LevelRealSize); err != nil {
-		return nil, err
-	}
 	h.audit(ctx, state.Note{Kind: "site", Message: verb + " requested"})
 	result, err := act(context.WithoutCancel(ctx), site) // The caller's machine may be the first to lose power.
 	if err != nil {

@@ -49,9 +49,6 @@ func (h *Handler) selectScope(r *http.Request, c *call) error {
 	if err == nil {
 		c.scope, err = scope.Select(h.Planner.State(), c.caller, name)
 	}
-	if err == nil && c.scope.Confined && h.Record != nil { // A certificate can be older than the level.
-		err = h.requireLevel(r.Context(), state.LevelStacks)
-	}
 	return err
 }
 

@@ -55,7 +55,7 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 			Code: CodeInvalid, Message: "a token ends after some seconds or never: send one of both",
 		}
 	}
-	if err := h.checkTokenStack(ctx, req); err != nil {
+	if err := h.checkTokenStack(req); err != nil {
 		return nil, err
 	}
 	command := &state.CreateToken{
@@ -85,7 +85,7 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 }
 
 // checkTokenStack refuses a token that can't be limited to the stack that the request names, if it names one.
-func (h *Handler) checkTokenStack(ctx context.Context, req wire.TokenRequest) error {
+func (h *Handler) checkTokenStack(req wire.TokenRequest) error {
 	switch req.Stack {
 	case "":
 		return nil
@@ -98,7 +98,7 @@ func (h *Handler) checkTokenStack(ctx context.Context, req wire.TokenRequest) er
 	if err := state.CheckTenantRole(req.Stack, state.Role(req.Role)); err != nil {
 		return &wire.Error{Code: CodeInvalid, Message: err.Error()}
 	}
-	return h.requireLevel(ctx, state.LevelStacks)
+	return nil
 }
 
 // tokenExpiry returns when a new token expires, by the request or else by the settings. The zero time means never.
@@ -112,8 +112,8 @@ func (h *Handler) tokenExpiry(req wire.TokenRequest) time.Time {
 
 // issueToken generates a secret and commits the token. A command without an id gets a random one.
 func (h *Handler) issueToken(ctx context.Context, command *state.CreateToken) (*out[wire.NewToken], error) {
-	if err := h.requireServedLevel(ctx); err != nil {
-		return nil, err
+	if h.Record == nil {
+		return nil, h.readOnlyError()
 	}
 	c := callOf(ctx)
 	if err := refuseSession(c.caller, "a token", "novaplan token create"); err != nil {
@@ -157,8 +157,8 @@ func (h *Handler) fromToken(t *state.Token) wire.Token {
 }
 
 func (h *Handler) revokeToken(ctx context.Context, req *revokeInput) (*out[wire.Revoked], error) {
-	if err := h.requireServedLevel(ctx); err != nil {
-		return nil, err
+	if h.Record == nil {
+		return nil, h.readOnlyError()
 	}
 	// The commit ends the request of somebody who revokes their own token.
 	err := h.propose(context.WithoutCancel(ctx), revocationOf(callOf(ctx), wire.CredentialToken, req.ID))

@@ -86,7 +86,7 @@ func (h *Handler) purgeTrash(ctx context.Context, req *in[wire.PurgeRequest]) (*
 		Origin: c.caller.From,
 	})
 	if err != nil {
-		return nil, h.nameOldMembers(ctx, err)
+		return nil, err
 	}
 	answered := wire.Purged{
 		Deleted: append([]string{}, done.Deleted...), Kept: []wire.KeptWaste{}, Forgotten: done.Forgotten,

@@ -53,17 +53,17 @@ type pieceInput struct {
 	Offset int64  `query:"offset" minimum:"0" doc:"of this piece"`
 }
 
-// requireUploads returns the store of uploads. Members of older versions would remove its files.
-func (h *Handler) requireUploads(ctx context.Context) (Uploads, error) {
+// requireUploads returns the store of uploads.
+func (h *Handler) requireUploads() (Uploads, error) {
 	keeper, ok := h.Planner.(UploadKeeper)
 	if !ok {
 		return nil, &wire.Error{Code: CodeInvalid, Message: "this controller runs inside a command: it takes no uploads"}
 	}
-	return keeper.Uploads(), h.requireLevel(ctx, state.LevelRealSize)
+	return keeper.Uploads(), nil
 }
 
 func (h *Handler) lookUpUploads(ctx context.Context, req *in[wire.UploadLookup]) (*out[wire.UploadStates], error) {
-	store, err := h.requireUploads(ctx)
+	store, err := h.requireUploads()
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (h *Handler) lookUpUploads(ctx context.Context, req *in[wire.UploadLookup])
 func (h *Handler) appendUpload(ctx context.Context, req *pieceInput) (*out[wire.UploadState], error) {
 	body := callOf(ctx).upload
 	defer body.Drain()
-	store, err := h.requireUploads(ctx)
+	store, err := h.requireUploads()
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (h *Handler) appendUpload(ctx context.Context, req *pieceInput) (*out[wire.
 }
 
 func (h *Handler) keepUpload(ctx context.Context, req *idInput) (*out[wire.UploadState], error) {
-	store, err := h.requireUploads(ctx)
+	store, err := h.requireUploads()
 	if err != nil {
 		return nil, err
 	}

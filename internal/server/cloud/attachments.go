@@ -45,7 +45,7 @@ func (v *View) VolumesOf(s *Server) (all []*Volume) {
 func (v *View) volumeDisks(s *Server) (disks []state.Disk) {
 	guest := s.Have
 	if guest == nil {
-		guest = &state.Instance{HardwareVersion: v.State.NewHardwareVersion()}
+		guest = &state.Instance{HardwareVersion: state.HardwareSCSITargets}
 		if f := v.State.Desired.Index.Flavors[s.Block().Flavor]; f != nil {
 			guest.Size = state.Size{EphemeralMiB: int64(f.Ephemeral), SwapMiB: int64(f.Swap)}
 		}
@@ -137,9 +137,9 @@ func (v *View) addVolume(server, volume *state.Put, serverID string, a Attachmen
 		return Errorf(Invalid, "Invalid volume: volume %s is read-only, so no server can boot from it.", a.Volume)
 	case in.Attaches(volume.Address):
 		return Errorf(Invalid, "Invalid volume: volume %s is named twice.", a.Volume)
-	case !a.Boot && in.DataVolumes() >= v.State.MostVolumes(in):
+	case !a.Boot && in.DataVolumes() >= spec.MaxVolumes:
 		return Errorf(Forbidden, "A server has %d volumes at most, apart from a boot volume. Detach one first.",
-			v.State.MostVolumes(in)).Because(TooManyDisks)
+			spec.MaxVolumes).Because(TooManyDisks)
 	case len(a.Device) > MaxText:
 		return Errorf(Invalid, "The name of a device has %d bytes at most.", MaxText)
 	}

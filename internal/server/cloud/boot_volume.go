@@ -73,8 +73,7 @@ func (v *View) setSystem(l *Launch, in *spec.Instance) error {
 		err = Errorf(Invalid, "Block Device %s is not bootable.", cmp.Or(boot.Volume, "with boot_index 0"))
 	}
 	in.Properties = hardwareIn(c.ownMetadata())
-	return cmp.Or(err, checkMemoryFor(c.image, flavor), checkBootSecurity(flavor, c.properties()),
-		v.requireLevel(state.LevelTeams))
+	return cmp.Or(err, checkMemoryFor(c.image, flavor), checkBootSecurity(flavor, c.properties()))
 }
 
 func (v *View) contentOfAttachment(a *Attachment) (content, error) {

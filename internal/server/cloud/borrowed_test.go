@@ -21,7 +21,7 @@ func TestNothingOfAnotherTeamPassesForTheFleets(t *testing.T) {
 		Keypairs:       []spec.Keypair{{Address: "red/keypair.k", Name: "ops", Sharing: spec.Shared}},
 	}
 	v := &View{Tenant: "blue"}
-	v.State.Level, v.State.Desired = state.LevelTeams, state.NewDesired(s)
+	v.State.Level, v.State.Desired = state.Level, state.NewDesired(s)
 	v.State.ClusterID = "11111111-1111-1111-1111-111111111111"
 	for i, want := range []string{"debian", "old/debian", "tools", "red/ubuntu"} {
 		if a := s.Images[i].Address; v.ImageAt(a).Name != want || v.NameOf(a) != want {

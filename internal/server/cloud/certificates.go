@@ -14,7 +14,6 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -62,9 +61,6 @@ func (v *View) ImportCertificate(ctx context.Context, name, text string) (Item[s
 	if _, err := x509.ParseCertificate(k.Certificate()); err != nil || len(text) > maxPublicKey {
 		return Item[spec.Keypair]{}, Errorf(Invalid,
 			"Keypair data is invalid: the type x509 takes one certificate in PEM, of %d bytes at most.", maxPublicKey)
-	}
-	if err := v.requireLevel(state.LevelTeams); err != nil { // An older leader would pass it on as an SSH key.
-		return Item[spec.Keypair]{}, err
 	}
 	return v.addKeypair(ctx, name, k.PublicKey, text, nil)
 }

@@ -24,7 +24,7 @@ const tries = 8
 // Edit commits the objects that decide returns, which must be of one stack. If one of them has changed meanwhile, it
 // refreshes the view and calls decide again, so decide must read what it builds on. Afterwards the view has the result.
 func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) error {
-	if err := cmp.Or(v.RequireOperator(), v.requireLevel(state.LevelClients)); err != nil {
+	if err := v.RequireOperator(); err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
@@ -34,7 +34,7 @@ func (v *View) Edit(ctx context.Context, decide func() ([]state.Put, error)) err
 		}
 		want := &state.PutObjects{
 			Stack: puts[0].Address.Tenant(), Puts: puts, By: v.Caller.String(), Request: v.Request, From: v.Caller.From,
-			ByFleet: v.Caller.Tenant == "" && v.State.Level >= state.LevelFailover,
+			ByFleet: v.Caller.Tenant == "",
 		}
 		if want.Stack == "" && puts[0].Override == nil {
 			return v.ownedByFolder(puts[0].Address, spec.Source{})

@@ -176,12 +176,6 @@ func (v *View) EditExtraSpecs(ctx context.Context, id string, edit func(specs ma
 			maps.Equal(block.ExtraSpecs, f.Block.ExtraSpecs) {
 			return nil, err
 		}
-		if err := v.requireLevel(state.LevelTeams); err != nil && block.ShapesGuests() {
-			return nil, err
-		}
-		if err := v.requireLevel(state.LevelRealSize); err != nil && block.CPUChoice() != "" {
-			return nil, err
-		}
 		if len(block.ExtraSpecs) == 0 {
 			block.ExtraSpecs = nil
 		}
@@ -204,9 +198,6 @@ func (v *View) checkExtraSpecs(specs map[string]string) error {
 		return Errorf(Invalid, "%s", strings.Join(problems, " "))
 	}
 	_, err := v.PoolFor(specs[PoolKey])
-	if err == nil && (&spec.Flavor{ExtraSpecs: specs}).HasSetupOrTraits() {
-		return v.requireLevel(state.LevelTeams)
-	}
 	return AsInvalid(err)
 }
 

@@ -12,7 +12,7 @@ func TestDerivedFlavorsAreShownButNotListed(t *testing.T) {
 	own, other := size.Derive("blue"), size.Derive("red")
 	v := &View{Tenant: "blue"}
 	v.Caller.Tenant = "blue"
-	v.State.Level, v.State.ClusterID = state.LevelTeams, "11111111-1111-1111-1111-111111111111"
+	v.State.Level, v.State.ClusterID = state.Level, "11111111-1111-1111-1111-111111111111"
 	v.State.Desired = state.NewDesired(&spec.Spec{
 		Flavors: []spec.Flavor{{Address: "flavor.small", Name: "small"}, own, other},
 	})

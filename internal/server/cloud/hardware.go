@@ -1,7 +1,6 @@
 package cloud
 
 import (
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
@@ -10,12 +9,9 @@ import (
 // gets them.
 
 // checkNeeds takes the results of Desired.NeedsOf, and refuses hardware that no host could give.
-func (v *View) checkNeeds(needs *hardware.Needs, err error) error {
-	switch {
-	case err != nil:
+func checkNeeds(_ *hardware.Needs, err error) error {
+	if err != nil {
 		return Errorf(Invalid, "Invalid request for hardware: %s.", err)
-	case needs != nil:
-		return v.requireLevel(state.LevelTeams)
 	}
 	return nil
 }
@@ -30,7 +26,7 @@ func (v *View) checkLaunchHardware(l *Launch, in *spec.Instance) error {
 	} else if image, err := v.bootImage(l.Image); err == nil {
 		properties = image.Block.Properties
 	}
-	return v.checkNeeds(v.State.Desired.NeedsOf(in, properties))
+	return checkNeeds(v.State.Desired.NeedsOf(in, properties))
 }
 
 // checkRebuildHardware refuses an image that asks for other hardware than the server's old one.
@@ -40,5 +36,5 @@ func (v *View) checkRebuildHardware(s *Server, in *spec.Instance, image *spec.Im
 	if err == nil && s.Have != nil && !desired.RebuildKeeps(in, s.Have, after) {
 		return Errorf(Invalid, "A rebuild can't change a server's NUMA topology, as image %s would.", image.Name)
 	}
-	return v.checkNeeds(after, err)
+	return checkNeeds(after, err)
 }

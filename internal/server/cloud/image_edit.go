@@ -162,8 +162,6 @@ func (v *View) checkEdit(was *Image, s ImageSettings) error {
 		return Errorf(Invalid, "The disk format %.40q is not supported: convert it to qcow2 or raw.", s.DiskFormat)
 	case !slices.Contains([]string{"", "bare", "ova"}, s.ContainerFormat):
 		return Errorf(Invalid, "The container format %.40q is not supported, only bare and ova.", s.ContainerFormat)
-	case v.State.Level < state.LevelAdoption && (&spec.Image{Format: s.fileFormat()}).IsConverted():
-		return Errorf(Invalid, "The format %s is supported once all servers are upgraded.", s.fileFormat())
 	case (was.Status != ImageQueued || was.IsSnapshot()) &&
 		(s.DiskFormat != was.DiskFormat || s.ContainerFormat != was.ContainerFormat):
 		return Errorf(Forbidden, "The formats can only be changed while an image is queued for an upload.")

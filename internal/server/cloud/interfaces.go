@@ -93,9 +93,6 @@ func (v *View) DetachInterface(ctx context.Context, server, port string) error {
 
 // editNICs commits an edit of an idle server's NICs. edit gets them with their MACs, by which plans tell them apart.
 func (v *View) editNICs(ctx context.Context, turn, id, action string, edit func(*Server, *state.Put) error) error {
-	if v.State.Level < state.LevelAdoption {
-		return Errorf(Unavailable, "Not every server of the cluster supports this yet: upgrade them all first.")
-	}
 	t := Transition{Action: action, From: onOrOff}
 	return v.editInTurn(ctx, turn, func() ([]state.Put, error) {
 		s, err := v.Server(id)
@@ -122,6 +119,3 @@ func (v *View) editNICs(ctx context.Context, turn, id, action string, edit func(
 
 // portID returns the id of a port that came with its server or its NIC.
 func (v *View) portID(s *Server, mac string) string { return v.DeriveID("port " + s.ID + " " + mac) }
-
-// RequireDeviceTags refuses tags of devices while a member of the cluster would leave them out of the config drive.
-func (v *View) RequireDeviceTags() error { return v.requireLevel(state.LevelRealSize) }

@@ -51,7 +51,8 @@ func (v *View) CreateNetworks(ctx context.Context, all []NewNetwork) (ids []stri
 			p := v.NewObject("network", cmp.Or(*cmp.Or(n.Name, new("")), "network"))
 			block := &spec.Network{Address: p.Address, Name: p.Address.Label()}
 			p.Name, p.Block.Network = "", block
-			err := cmp.Or(n.relabel(&p), v.setPortSecurity(&p, n.PortSecurity), v.chooseVLAN(n, block, taken))
+			setPortSecurity(&p, n.PortSecurity)
+			err := cmp.Or(n.relabel(&p), v.chooseVLAN(n, block, taken))
 			if err != nil {
 				return nil, err
 			}
@@ -135,7 +136,8 @@ func (v *View) RelabelNetwork(ctx context.Context, id string, e LabelEdit) error
 // UpdateNetwork edits a network. The ports that it has keep their port security.
 func (v *View) UpdateNetwork(ctx context.Context, id string, e NetworkEdit) error {
 	return v.editNetwork(ctx, id, func(p *state.Put) error {
-		return cmp.Or(e.relabel(p), v.setPortSecurity(p, e.PortSecurity))
+		setPortSecurity(p, e.PortSecurity)
+		return e.relabel(p)
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -44,7 +43,7 @@ func NewPassword(chosen string) Password {
 // it can't be sealed, a request fails only if the client counts on it to log in to Windows.
 func (v *View) sealPassword(p Password, isWindows bool) (spec.Secret, error) {
 	switch {
-	case !isWindows && !p.Chosen || v.State.Level < state.LevelDrift:
+	case !isWindows && !p.Chosen:
 		return spec.Secret{}, nil
 	case len(p.Text) > MaxText:
 		return spec.Secret{}, Errorf(Invalid, "A password has %d bytes at most.", MaxText)

@@ -50,14 +50,10 @@ func (v *View) defaultFilter(tenant string, network spec.Address) PortFilter {
 }
 
 // setPortSecurity sets the default of a network's new ports, unless on is nil.
-func (v *View) setPortSecurity(network *state.Put, on *bool) error {
-	if on == nil {
-		return nil
+func setPortSecurity(network *state.Put, on *bool) {
+	if on != nil {
+		SetAttribute(network, attrOpen, flagText(!*on))
 	}
-	if SetAttribute(network, attrOpen, flagText(!*on)); *on {
-		return nil
-	}
-	return v.requireLevel(state.LevelRealSize)
 }
 
 // filterAfter returns the filter that a port has after an edit. As in Neutron, only the project that has the network
@@ -66,14 +62,11 @@ func (v *View) filterAfter(p *Port, e PortEdit) (f PortFilter, err error) {
 	if f = p.PortFilter; e.PortSecurity != nil {
 		f.Open = !*e.PortSecurity
 	}
-	if f.Open && !p.Open || len(e.Allowed) > 0 {
-		if p.Network.Tenant() != p.Tenant {
-			return f, Errorf(Forbidden, "A port can have allowed_address_pairs, or port_security_enabled false, "+
-				"only on a network of its own project. Make one with `openstack network create`.")
-		}
-		err = v.requireLevel(state.LevelRealSize)
+	if (f.Open && !p.Open || len(e.Allowed) > 0) && p.Network.Tenant() != p.Tenant {
+		return f, Errorf(Forbidden, "A port can have allowed_address_pairs, or port_security_enabled false, "+
+			"only on a network of its own project. Make one with `openstack network create`.")
 	}
-	if err == nil && e.Allowed != nil {
+	if e.Allowed != nil {
 		f.Allowed, err = canonicalSources(e.Allowed)
 	}
 	groups := e.SecurityGroups

@@ -260,9 +260,6 @@ func (v *View) checkFixedIP(tenant string, network spec.Address, ip, mac string)
 	if err != nil || !n.Contains(ip) || n.ReservedFrom(tenant, address) != "" {
 		return Errorf(Invalid, "Fixed IP %.60s is not a valid ip address for network %s.", ip, n.Name)
 	}
-	if err := v.requireLevel(state.LevelRealSize); err != nil && n.IsGateway(ip) {
-		return err
-	}
 	if err := v.checkAddressRules(tenant, n, ip); err != nil {
 		return err
 	}

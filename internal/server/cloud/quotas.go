@@ -77,10 +77,8 @@ func (v *View) SetQuota(ctx context.Context, tenant string, limits map[spec.Reso
 				return Errorf(Invalid, "Quota limit for %s must be from 0 to %d.", r, maxMetadataQuota)
 			case v.isLimitInFolder(tenant, r):
 				return v.quotaInFolder(tenant)
-			case limit == Unlimited && v.State.Level >= state.LevelTeams:
-				own[r] = Unlimited
 			case limit == Unlimited:
-				delete(own, r)
+				own[r] = Unlimited
 			case limit < now.Used[r] && !force:
 				return Errorf(Invalid, "Quota limit %d for %s must be greater than or equal to already used and "+
 					"reserved %d.", limit, r, now.Used[r])
@@ -104,9 +102,6 @@ func (v *View) isLimitInFolder(tenant string, r spec.Resource) bool {
 
 // SetDefaultQuota changes the limits of every project that has none of its own: Nova's quota class "default".
 func (v *View) SetDefaultQuota(ctx context.Context, limits map[spec.Resource]int64) error {
-	if err := v.requireLevel(state.LevelTeams); err != nil {
-		return err
-	}
 	return v.SetQuota(ctx, spec.AllTenants, limits, true)
 }
 

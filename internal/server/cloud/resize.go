@@ -45,7 +45,7 @@ func (v *View) resize(ctx context.Context, id, flavorID string, how *spec.Resize
 		}
 		inherited := s.Have.InheritedProperties(v.State.Desired.Index.Images[s.Have.Image])
 		return cmp.Or(checkMemoryFor(s.Have.BootImage, flavor.Block), checkBootSecurity(flavor.Block, inherited),
-			v.checkNeeds(v.State.Desired.NeedsOfExisting(p.Block.Instance, s.Have)))
+			checkNeeds(v.State.Desired.NeedsOfExisting(p.Block.Instance, s.Have)))
 	})
 }
 

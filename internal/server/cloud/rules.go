@@ -108,10 +108,6 @@ func (v *View) Rule(id string) (Rule, SecurityGroup, error) {
 
 // AddRules adds rules to a group, all or none, and sets their ids. They reach its servers afterwards.
 func (v *View) AddRules(ctx context.Context, group string, rules []Rule) error {
-	if v.State.Level < state.LevelTeams &&
-		slices.ContainsFunc(rules, func(r Rule) bool { return r.IsRich() || r.Remote.ID != "" }) {
-		return Errorf(Conflict, "Remote groups, ICMP types and protocol numbers need all servers upgraded.")
-	}
 	return v.editGroupWith(ctx, group, func(g SecurityGroup, p *state.Put) ([]state.Put, error) {
 		remotes, err := v.resolveRemotes(g, rules)
 		if err != nil {

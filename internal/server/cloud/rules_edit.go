@@ -1,7 +1,6 @@
 package cloud
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -35,7 +34,7 @@ func (v *View) ReplaceRules(
 			return nil, nil
 		}
 		remotes, err := v.resolveRemotes(g, added)
-		if err = cmp.Or(err, v.requireLevel(state.LevelTeams)); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		return v.putsOfImplied(remotes), v.appendRules(g, p, added)

@@ -54,7 +54,7 @@ func (v *View) startsWithDefaultGroup() bool {
 	if head, ok := v.State.RevisionByNumber(v.State.Head(v.Tenant)); ok && head.API {
 		return head.DefaultGroup
 	}
-	return v.State.Level >= state.LevelTeams
+	return true
 }
 
 // isOpenToClients reports whether the API owns the project, or would after a client's first edit.

@@ -31,7 +31,7 @@ func TestServerThatIsGoneIsNoMemberOfItsGroups(t *testing.T) {
 }
 
 func TestOnlyNewProjectsStartWithTheDefaultGroup(t *testing.T) {
-	st := state.State{ClusterID: uuid.NewString(), Level: state.LevelTeams, Desired: state.NewDesired(&spec.Spec{})}
+	st := state.State{ClusterID: uuid.NewString(), Level: state.Level, Desired: state.NewDesired(&spec.Spec{})}
 	st.Revision, st.Revisions = 1, st.Revisions.With("00000000000000000001", &state.Revision{
 		Number: 1, Stack: "old", Tenant: true, API: true,
 	})

@@ -102,10 +102,7 @@ func (v *View) serverToCopy(id string, n NewSnapshot) (*Server, error) {
 	all := map[string]string{}
 	maps.Copy(all, inherited)
 	maps.Copy(all, n.Properties)
-	if changedHardware(inherited, all) != "" {
-		err = v.requireLevel(state.LevelRealSize)
-	}
-	return s, cmp.Or(checkImageText(n.Name, nil, n.Properties), checkProperties(all), err)
+	return s, cmp.Or(checkImageText(n.Name, nil, n.Properties), checkProperties(all))
 }
 
 // changedHardware returns the first property that differs between two images and has an effect on guests, or "".

@@ -142,7 +142,7 @@ func (v *View) setSubnets(p *state.Put, all []Subnet) {
 		} else {
 			b.IPv6CIDR, b.IPv6Gateway, b.IPv6PoolFirst, b.IPv6PoolLast = cidr, s.GatewayText(), first, last
 		}
-		if s.DHCP && s.Version() == 4 && v.State.Level >= state.LevelRealSize {
+		if s.DHCP && s.Version() == 4 {
 			b.DHCP = spec.DHCPDnsmasq
 		}
 		b.DNS, b.Routes = append(b.DNS, s.DNS...), append(b.Routes, s.Routes...)

@@ -50,14 +50,6 @@ func (vol *Volume) IsBootable() bool {
 
 func gibOf(bytes int64) int64 { return (bytes + 1<<30 - 1) >> 30 }
 
-// requireLevel refuses a feature that older members of the cluster would misinterpret.
-func (v *View) requireLevel(level uint32) error {
-	if v.State.Level < level {
-		return Errorf(Unavailable, "Not every server of the cluster supports this yet: upgrade them all first.")
-	}
-	return nil
-}
-
 // contentOf resolves the source of a new volume. Even an admin copies only within the project.
 func (v *View) contentOf(n NewVolume) (c content, err error) {
 	switch all := n.Image + n.Snapshot + n.Source; all {
@@ -72,7 +64,7 @@ func (v *View) contentOf(n NewVolume) (c content, err error) {
 	default:
 		err = Errorf(Invalid, "Invalid input received: May specify only one of snapshot, imageRef or source volume.")
 	}
-	return c, cmp.Or(err, v.requireLevel(state.LevelTeams))
+	return c, err
 }
 
 func (v *View) contentOfImage(id, part string) (content, error) {

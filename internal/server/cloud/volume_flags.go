@@ -1,7 +1,6 @@
 package cloud
 
 import (
-	"cmp"
 	"context"
 	"strconv"
 
@@ -26,7 +25,7 @@ func (v *View) SetVolumeReadOnly(ctx context.Context, id string, readOnly bool) 
 			return Errorf(Invalid, "Invalid volume: only a volume in a shared pool can be read-only.")
 		}
 		SetAttribute(p, AttrReadOnly, strconv.FormatBool(readOnly))
-		return cmp.Or(vol.checkStatus("set the read-only flag of", VolumeAvailable), v.requireLevel(state.LevelTeams))
+		return vol.checkStatus("set the read-only flag of", VolumeAvailable)
 	})
 }
 
@@ -34,7 +33,7 @@ func (v *View) SetVolumeReadOnly(ctx context.Context, id string, readOnly bool) 
 func (v *View) ReserveVolume(ctx context.Context, id string) error {
 	return v.UpdateVolume(ctx, id, func(vol *Volume, p *state.Put) error {
 		SetAttribute(p, attrReserved, "true")
-		return cmp.Or(vol.checkStatus("reserve", VolumeAvailable), v.requireLevel(state.LevelTeams))
+		return vol.checkStatus("reserve", VolumeAvailable)
 	})
 }
 

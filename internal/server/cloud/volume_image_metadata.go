@@ -58,7 +58,7 @@ func (v *View) editImageMetadata(ctx context.Context, id string, edit func(*Volu
 	return v.UpdateVolume(ctx, id, func(vol *Volume, p *state.Put) error {
 		c := vol.content()
 		own := c.ownMetadata()
-		if err := cmp.Or(v.requireLevel(state.LevelRealSize), edit(vol, own)); err != nil {
+		if err := edit(vol, own); err != nil {
 			return err
 		}
 		text, _ := json.Marshal(own) // strings always encode

@@ -117,7 +117,7 @@ func (v *View) putsOfVolumeSnapshot(vol *Volume, n NewVolumeSnapshot) (p, source
 		allowed = append(allowed, VolumeInUse)
 	}
 	source, err = v.putOfVolume(vol)
-	if err = cmp.Or(err, vol.checkStatus("snapshot", allowed...), v.requireLevel(state.LevelTeams)); err != nil {
+	if err = cmp.Or(err, vol.checkStatus("snapshot", allowed...)); err != nil {
 		return p, source, err
 	}
 	if vol.Have == nil {

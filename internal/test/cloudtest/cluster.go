@@ -19,7 +19,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -228,16 +227,6 @@ func (c *Cluster) KillServer(i int) {
 		_ = s.Wait()
 	}
 	c.servers[i] = nil
-}
-
-// StopServer ends a running server as systemd would, and returns an error unless it ends well.
-func (c *Cluster) StopServer(i int) error {
-	server := c.servers[i]
-	if err := server.Process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	c.servers[i] = nil
-	return server.Wait()
 }
 
 // RestartWithFaults restarts all servers, with faults of their simulated hosts in the language of package sim.

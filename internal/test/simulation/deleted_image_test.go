@@ -17,7 +17,7 @@ func (s *simulation) deleteImageByHand() {
 	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
 		return in.Found == nil && in.Image.Kind() == "image" && in.Pool.Traits().Overlays && s.isIdle(in)
 	})
-	if in == nil || st.Level < state.LevelDrift {
+	if in == nil {
 		return
 	}
 	pattern := in.Pool.Dir() + "/" + pick(s, []string{"np-image-*.qcow2", "np-image-*"})

@@ -44,21 +44,19 @@ func (c *Creator) buildInstance(
 		Machine:  cmp.Or(c.formerMachine(in, h, q.Machine), c.chooseMachine(in, h, q.Machine)),
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
 		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout, MovesDespite: in.MovesDespite(),
-		HardwareVersion: c.given.State.NewHardwareVersion(),
+		HardwareVersion: state.HardwareSCSITargets,
 	}
 	b.BootImage = c.volumes.BootImage(in)
 	if in.Image != "" {
-		b.TakeImage(q.Image, c.given.State.Level)
+		b.TakeImage(q.Image)
 	}
-	if c.given.SupportsSecurity() {
-		port.ApplySecurity(c.given, in, b)
-	}
+	port.ApplySecurity(c.given, in, b)
 	b.UUID = state.InstanceUUID(c.given.ClusterID(), in.Address, b.Incarnation)
 	if r := c.revivals[in.Address]; r != nil {
 		b = c.withIdentity(b, r)
 	}
 	if c.revivals[in.Address] == nil && windows.Configures(c.given, in, b) {
-		b.ComputerName = c.given.State.NewComputerName(b)
+		b.ComputerName = b.NewComputerName()
 	}
 	b.Domain = state.DomainName(b.UUID, in.Name)
 	// For a guest of a lost fleet, Admit has looked for its UUID. An earlier attempt may have left the name.

@@ -252,13 +252,9 @@ func joinPlaces(all []spec.Address, placesOf func(spec.Address) []string) string
 	return strings.Join(slices.Compact(places), ", ")
 }
 
-// refuseUnknownFleet blocks a plan that can't tell which fleet to restore, or whose record can't hold the result.
+// refuseUnknownFleet blocks a plan that can't tell which fleet to restore.
 func refuseUnknownFleet(given *input.Given, out *draft.Draft) bool {
 	err := given.LostFleetError()
-	if !given.HasLevel(state.LevelDrift) {
-		err = &state.ChoiceError{Why: fmt.Sprintf("that needs level %d of the record", state.LevelDrift),
-			Choices: []string{"Upgrade all members of the cluster."}}
-	}
 	if err != nil {
 		out.Fail(plan.Message{Code: plan.CodeNotRestored, Blocks: true, Summary: "nothing can be restored: " + err.Why,
 			Detail: err.Choices})

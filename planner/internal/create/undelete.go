@@ -62,7 +62,7 @@ func (c *Creator) undeleteRequest(in *spec.Instance, trash *state.Trash) *placem
 	q := c.picker.Request(in)
 	q.Size, q.Pool, q.Returns = trash.Was.Size, trash.Pool, true
 	c.picker.AskForMachine(q, trash.Was)
-	q.Existing = c.given.HasLevel(state.LevelRealSize)
+	q.Existing = true
 	q.Demand = placement.NewDemand(trash.Was.Assignment.Asked(), nil, nil)
 	q.Filtered = port.WantsFilters(c.given, in, trash.Was)
 	keepsTPM := !trash.Was.TPM().IsZero() && !in.GivesUpTPM() && !c.given.State.FirmwareOf(trash.UUID).IsFinal()
@@ -97,7 +97,7 @@ func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
 		return false
 	}
 	b := *trash.Was
-	if b.RecordedStop != nil && c.given.HasLevel(state.LevelFailover) {
+	if b.RecordedStop != nil {
 		in = asStopped(in)
 	}
 	b.Host, b.Disks, b.Stopped = c.hosts.All[at].Address(), trash.Disks, in.State == spec.Stopped

@@ -22,9 +22,6 @@ func mayAutostartTwice(given *input.Given, inst *fleet.Instance) bool {
 }
 
 func adviseNoAutostart(given *input.Given, inst *fleet.Instance) string {
-	if !given.HasLevel(state.LevelFailover) {
-		return `To evacuate it anyway, apply mode = "fenced", and remove its autostart before libvirt starts there again.`
-	}
 	return fmt.Sprintf("If %s never boots again, or only without the links in /etc/libvirt/qemu/autostart, say so with %s.",
 		inst.Host.Name(), advise.Command("fence %s -no-autostart", inst.Host.Name()))
 }

@@ -155,9 +155,7 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 		guard.FindSavedFirmware(given, have).LacksTPM {
 		return state.Reason{Code: plan.WaitsTied, Message: "the state of its TPM is on that host, and has no copy"}
 	}
-	// Until the record can take the operator's word, mode = "fenced" in a plan that somebody approves stands for it.
-	if mayAutostartTwice(given, inst) || !given.HasLevel(state.LevelFailover) && have.HasAutostart() &&
-		(given.IsEvacuation() || !inst.Host.IsDeclaredFenced()) {
+	if mayAutostartTwice(given, inst) {
 		return state.Reason{Code: plan.WaitsAutostart, Message: hasAutostart}
 	}
 	if why := writerRisk(given, inst); why != "" {

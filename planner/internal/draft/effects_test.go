@@ -52,7 +52,10 @@ func TestWhatEachVariantDoes(t *testing.T) {
 		if op.OntoReplica {
 			key += " onto replica"
 		}
-		fmt.Fprintf(&got, "%-29s level %2d", key, state.LevelOf(&spec.Spec{}, []state.Operation{op}))
+		fmt.Fprintf(&got, "%-29s", key)
+		if (state.State{Level: state.Floor}).CheckLevel(&spec.Spec{}, []state.Operation{op}) != nil {
+			got.WriteString(" waits-for-upgrade")
+		}
 		for _, p := range predicates {
 			switch {
 			case p.holds(plain):

@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -93,8 +92,7 @@ func hasSpace(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 	if p.Shared && (j.Op.Action == state.Migrate || len(f.Places(o.Instance)) > 0) {
 		return true
 	}
-	room := j.Op.AdjustRoom(p.Room, cmp.Or(given.State.Level, state.LevelRealSize))
-	return f.Hosts[at].Limits.FitsPool(o.Size, o.Pool, room, p.Used()) == nil
+	return f.Hosts[at].Limits.FitsPool(o.Size, o.Pool, j.Op.AdjustRoom(p.Room), p.Used()) == nil
 }
 
 // Noun returns the job's name in messages. That is its action, except for backups and restores, which reuse other

@@ -19,7 +19,7 @@ const quickComparison = 2 * time.Minute
 func planComparison(given *input.Given, p *plan.Plan, op *state.Operation, line *plan.Change) {
 	st := given.State
 	in, ok := st.Instances.Get(string(op.Instance))
-	if !op.MovesOntoReplica() || !ok || !given.HasLevel(state.LevelFailover) || st.ReplicaOf(in) == nil ||
+	if !op.MovesOntoReplica() || !ok || st.ReplicaOf(in) == nil ||
 		st.ReplicaOf(in).Copy == nil {
 		return
 	}

@@ -16,7 +16,7 @@ func planPowerCut(given *input.Given, j *draft.Job) {
 	if !effect.ShutsDown() && effect != state.GuestEnded || op.Action == state.Suspend || op.Kind == state.Hard {
 		return
 	}
-	op.CutsPower = op.CutsPower || given.Options.CutsPower && given.HasLevel(state.LevelDefaults)
+	op.CutsPower = op.CutsPower || given.Options.CutsPower && given.State.RecordsPowerCuts()
 	in, ok := given.State.Instances.Get(string(op.Instance))
 	if !ok || j.Change == nil || !j.Change.Interrupts || op.WasOn {
 		return

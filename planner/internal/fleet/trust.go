@@ -11,7 +11,7 @@ import (
 
 // HostsAhead returns the hosts that were claimed in an epoch later than any in the record, and the latest such epoch.
 func HostsAhead(st state.State, obs *observed.Fleet) (hosts []spec.Address, epoch uint64) {
-	known := st.WorkedIn()
+	known := st.Epoch
 	for address, h := range obs.Hosts {
 		if IsAhead(h, known) {
 			hosts, epoch = append(hosts, address), max(epoch, h.ClaimEpoch)

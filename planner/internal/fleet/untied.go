@@ -27,7 +27,7 @@ func Untied(have *state.Instance, want *spec.Instance) *state.Instance {
 // the guest has those already, or can't be resized on its way.
 func WithWantedCompute(given *input.Given, inst *Instance) *state.Instance {
 	have, want := inst.Have, inst.Want
-	if !given.HasLevel(state.LevelDefaults) || given.Index.Flavors[want.Flavor] == nil || want.Ignores("flavor") ||
+	if given.Index.Flavors[want.Flavor] == nil || want.Ignores("flavor") ||
 		want.Locked != "" || have.Found != nil || have.Kept != nil {
 		return nil
 	}

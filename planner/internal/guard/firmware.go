@@ -126,7 +126,7 @@ func describeRestoredFirmware(given *input.Given, op *state.Operation, in *state
 	st := given.State
 	uefi, version := st.UsesUEFI(in), st.TPMVersion(in)
 	has, variables, tpm, kind := state.FirmwareNoun(uefi, version != ""), false, false, "snapshot"
-	if has == "" || !given.HasLevel(state.LevelRealSize) {
+	if has == "" {
 		return nil
 	}
 	if f := st.FirmwareIn(op.SourceSnapshot()); f != nil {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -149,11 +148,6 @@ func (c *checker) reportDeferred(found []*shuffle) bool {
 				s.subject(), at)
 			m.Detail = []string{"Apply again when that has ended; `novaplan status` shows it."}
 		}
-	}
-	if c.given.State.Level < state.LevelContent {
-		m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: "+
-			"not every member of the cluster knows such moves", first.subject())
-		m.Detail = []string{"Update all members first."}
 	}
 	if m.Summary == "" {
 		return false

@@ -15,10 +15,6 @@ import (
 func WithShuffles(st state.State, base, proposed *spec.Spec) *spec.Spec {
 	proposed = MarkMoves(st, base, proposed)
 	next := *proposed
-	if st.Level < state.LevelContent { // A member with an older version could not read ShiftDone.
-		next.Moved = filterMoves(next.Moved, func(m *spec.Moved) bool { return m.Shift != spec.ShiftDone })
-		return &next
-	}
 	if len(next.Moved) == 0 && len(next.Removed) == 0 { // No shuffle can be confirmed.
 		return &next
 	}

@@ -107,7 +107,7 @@ func PrecachePools(given *input.Given, holds input.Holds, image *spec.Image, h *
 // block names were checked when it was applied.
 func mayPrecacheIn(given *input.Given, image *spec.Image, pool spec.Address) bool {
 	tenant := image.Address.Tenant()
-	return tenant == "" || image.Precache.Pools != nil || given.State.Level < state.LevelTeams ||
+	return tenant == "" || image.Precache.Pools != nil ||
 		pool == given.Spec.DefaultPool() || slices.Contains(given.State.QuotaOf(tenant).Pools, pool)
 }
 

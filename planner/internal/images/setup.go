@@ -34,7 +34,7 @@ func wantedDrives(given *input.Given, in *spec.Instance, have []state.Drive) []s
 			drives[i], placed[i], taken[have[at].Slot] = have[at], true, true
 		} else if image != nil {
 			var from state.Instance
-			from.TakeImage(image, state.LevelAdoption)
+			from.TakeImage(image)
 			drives[i].Medium = from.BuiltFrom()
 		}
 	}

@@ -122,7 +122,7 @@ func memberRules(in *state.Instance) []string {
 // warnLaxFilters tells the owner of a network about guests whose filters predate the strict ones, or the network's
 // settings. Their stack can delay the change, for example by cancelling it.
 func warnLaxFilters(given *input.Given, out *draft.Draft) {
-	if !given.SupportsStrictFilters() || len(given.Options.Asks) > 0 {
+	if len(given.Options.Asks) > 0 {
 		return
 	}
 	lax, older := map[spec.Address][]string{}, map[spec.Address]bool{}

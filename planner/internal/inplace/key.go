@@ -67,7 +67,7 @@ func (u *Updater) refuseLockout(inst *fleet.Instance) bool {
 func (u *Updater) DeliverKeysAfterRestores() {
 	isDelivery := func(j *draft.Job) bool { return j.Op.Action == state.DeliverKey }
 	for _, j := range slices.Clone(u.draft.Jobs) {
-		if !u.given.HasLevel(state.LevelDefaults) || j.Op.Backup == nil || j.Approved || j.Dropped {
+		if j.Op.Backup == nil || j.Approved || j.Dropped {
 			continue
 		}
 		want := u.given.Index.Instances[j.Op.Instance]

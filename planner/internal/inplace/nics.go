@@ -85,8 +85,7 @@ func (u *Updater) plugChanges(inst *fleet.Instance) (diffs []plan.AttributeChang
 // modelChanges lists the models and slots of NICs that differ from the spec, and returns the instance with the wanted
 // ones. It returns nil if there is nothing to change.
 func (u *Updater) modelChanges(inst *fleet.Instance) (diffs []plan.AttributeChange, build *state.Instance) {
-	if len(inst.Want.NICs) != len(inst.Have.NICs) || inst.Want.Ignores("nic") ||
-		u.given.State.Level > 0 && u.given.State.Level < state.LevelContent {
+	if len(inst.Want.NICs) != len(inst.Have.NICs) || inst.Want.Ignores("nic") {
 		return nil, nil
 	}
 	usual := cmp.Or(inst.Have.PropertiesWith(u.given.Index.Images[inst.Have.Image])["hw_vif_model"], "virtio")

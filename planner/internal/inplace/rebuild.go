@@ -57,14 +57,9 @@ func (u *Updater) planRebuild(inst *fleet.Instance, reason state.Reason, diffs [
 	j := u.draft.Act(inst, state.Rebuild, plan.ActRebuild, reason)
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Change.Attributes = diffs
-	back := ", and a revert brings it back" // Without the address, the rows of a block stay alike.
-	if u.given.State.Level > 0 && u.given.State.Level < state.LevelContent {
-		// At this level the record lacks the data for a revert.
-		back = ""
-	}
-	j.Change.Details = []string{
-		fmt.Sprintf("what is on its root disk goes to the trash for %s%s; name, addresses and other disks stay",
-			phrase.Duration(inst.Have.TrashRetention), back),
+	j.Change.Details = []string{ // Without the address, the rows of a block stay alike.
+		"what is on its root disk goes to the trash for " + phrase.Duration(inst.Have.TrashRetention) +
+			", and a revert brings it back; name, addresses and other disks stay",
 	}
 	if build.ComputerName != "" && build.ComputerName != inst.Have.ComputerName {
 		j.Change.Details = append(j.Change.Details, "computer name "+build.ComputerName)
@@ -90,7 +85,7 @@ func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) 
 		u.refuseOtherHardware(inst, &want) {
 		return nil, false
 	}
-	b.TakeImage(image, u.given.State.Level)
+	b.TakeImage(image)
 	host, hardware := u.future.Hosts[inst.Host.Ordinal], compat.HardwareOf(b.PropertiesWith(image), want.NICs)
 	if lack := cmp.Or(placement.Unsupported(host, image), host.MissingHardware(hardware)); lack != "" {
 		u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
@@ -101,7 +96,7 @@ func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) 
 	if !want.Ignores("name") && b.Name != want.Name {
 		b.Name, b.ComputerName = want.Name, ""
 		if windows.Configures(u.given, &want, &b) {
-			b.ComputerName = u.given.State.NewComputerName(&b)
+			b.ComputerName = b.NewComputerName()
 		}
 	}
 	return &b, true

@@ -20,7 +20,7 @@ func (u *Updater) Shelve(inst *fleet.Instance) {
 		return // The domain must first be restored, or finish migrating.
 	}
 	u.toShelve = append(u.toShelve, inst)
-	if guard.RefuseRescued(u.draft, inst, "be shelved") || u.refuseShelvingTPM(inst) {
+	if guard.RefuseRescued(u.draft, inst, "be shelved") {
 		return
 	}
 	if guard.IsPausedByIOError(inst) {

@@ -107,7 +107,7 @@ func (u *Updater) planSecondSet(holds input.Holds, s *state.Shelved, dataMiB int
 			best, most = i, free
 		}
 	}
-	if best < 0 || !u.given.HasLevel(state.LevelTeams) {
+	if best < 0 {
 		return false
 	}
 	j := u.addImageCopy(s, u.hosts.All[best], reason, "its images are copied, so that they outlive either host")

@@ -3,7 +3,6 @@ package inplace
 import (
 	"fmt"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
@@ -66,15 +65,4 @@ func (u *Updater) wantedSecurity(inst *fleet.Instance, flavor *spec.Flavor) spec
 		return have
 	}
 	return want
-}
-
-// refuseShelvingTPM refuses to shelve an instance with a TPM if the record takes no copies, and reports whether it did.
-func (u *Updater) refuseShelvingTPM(inst *fleet.Instance) bool {
-	if inst.Have.TPM().IsZero() || u.given.HasLevel(state.LevelRealSize) {
-		return false
-	}
-	u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("%s can't be shelved: the state of its TPM would stay behind", inst.Address()),
-		Detail:  []string{"Stop it instead.", guard.AdviseGivingUpTPM}})
-	return true
 }

@@ -23,9 +23,7 @@ func NewHolds(given *Given) Holds {
 	if given.IsLimited() {
 		holdUnchosen(given, listed)
 	}
-	if given.State.Level >= state.LevelClients {
-		holdUnaskedObjects(given, listed)
-	}
+	holdUnaskedObjects(given, listed)
 	for i := 0; given.State.Roll != nil && o.Roll == nil && i < len(given.Spec.Hosts); i++ {
 		if h := &given.Spec.Hosts[i]; given.State.ModeOf(h) != spec.ModeFenced && given.LeavesToRoll(h.Address) {
 			listed[h.Address] = true

@@ -51,7 +51,7 @@ func (g *Given) isAwaited(a spec.Address) bool {
 func (g *Given) NewlyAwaited(all []spec.Address) []spec.Address {
 	missing := slices.DeleteFunc(slices.Clone(all), func(a spec.Address) bool { return !g.Owns(a) || g.State.Exists(a) })
 	isNew := func(a spec.Address) bool { return !g.isAwaited(a) }
-	if !g.HasLevel(state.LevelFailover) || !slices.ContainsFunc(missing, isNew) {
+	if !slices.ContainsFunc(missing, isNew) {
 		return nil
 	}
 	return missing

@@ -18,9 +18,7 @@ func Refresh(st state.State, obs *observed.Fleet) (state.State, []state.Refresh)
 			all = append(all, refreshesOn(st, obs, address)...)
 		}
 	}
-	if st.Level >= state.LevelDrift {
-		all = append(all, autostartNews(st, obs)...)
-	}
+	all = append(all, autostartNews(st, obs)...)
 	slices.SortFunc(all, func(a, b state.Refresh) int { return cmp.Compare(a.Instance, b.Instance) })
 	var news []state.Refresh
 	for i := range all {

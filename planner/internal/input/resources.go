@@ -170,19 +170,6 @@ func (g *Given) ImageContent(address spec.Address) string {
 	return cmp.Or(g.cache.imageContents[address], string(address))
 }
 
-// HasLevel reports whether every member of the cluster understands a feature level.
-func (g *Given) HasLevel(level uint32) bool { return g.State.Level == 0 || g.State.Level >= level }
-
-// SupportsSecurity reports whether every member of the cluster understands state.Security.
-func (g *Given) SupportsSecurity() bool {
-	return g.State.Level == 0 || g.State.Level >= state.LevelLifecycle
-}
-
-// SupportsStrictFilters reports whether every member of the cluster understands state.NIC.Strict.
-func (g *Given) SupportsStrictFilters() bool {
-	return g.State.Level == 0 || g.State.Level >= state.LevelTeams
-}
-
 // SecurityRules returns the rules of all security groups of an instance, sorted and without duplicates. It leaves rules
 // that name a group to state.Membership.
 func (g *Given) SecurityRules(in *spec.Instance) []string {

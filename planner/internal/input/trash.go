@@ -58,7 +58,7 @@ func (g *Given) WantsEmpty(a spec.Address) bool {
 }
 
 // MayReturn reports whether the plan brings back from the trash what no command names.
-func (g *Given) MayReturn() bool { return len(g.Options.Asks) == 0 && g.HasLevel(state.LevelRealSize) }
+func (g *Given) MayReturn() bool { return len(g.Options.Asks) == 0 }
 
 // SpecBefore returns the last spec that had the block of a trash entry, or an empty one if that is no longer kept.
 func (g *Given) SpecBefore(trash *state.Trash) *spec.Index {

@@ -60,12 +60,6 @@ func refuseUnrecordable(given *input.Given, out *draft.Draft, ask *plan.Ask) {
 		m.Summary = fmt.Sprintf("%s can't stop: it is of another stack than this plan", ask.Instance)
 	case ask.DespiteLock && !ask.ByFleet:
 		m.Summary = fmt.Sprintf("only an operator of the whole fleet can stop %s despite a lock", ask.Instance)
-	case ask.DespiteLock && !given.HasLevel(state.LevelFailover):
-		m.Summary = fmt.Sprintf("%s can't stop despite a lock before every server is upgraded", ask.Instance)
-		m.Detail = []string{"Until then, remove `locked` from its block, and apply that."}
-	case !given.HasLevel(state.LevelDrift):
-		m.Summary = fmt.Sprintf("the stop of %s can't be recorded before every server is upgraded", ask.Instance)
-		m.Detail = []string{`Until then, write state = "stopped" in its block, and apply that.`}
 	default:
 		refuseUnmatched(given, out, ask)
 		return
@@ -132,7 +126,7 @@ func (s stopper) plan(open []*state.Operation) {
 
 // bindsTenant reports whether the stop is to be one that the guest's tenant can't end.
 func (s stopper) bindsTenant() bool {
-	return s.ask.ByFleet && s.inst.Address().Tenant() != "" && s.given.HasLevel(state.LevelFailover)
+	return s.ask.ByFleet && s.inst.Address().Tenant() != ""
 }
 
 // followMigration makes the destination the guest's host, if a migration has already taken its domain there.

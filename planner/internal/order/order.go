@@ -64,7 +64,6 @@ func chainPerInstance(given *input.Given, out *draft.Draft) {
 			switch {
 			case j.Op.Action == state.Migrate:
 				migrated[j.Op.Instance] = true
-			case j.Op.Action == state.GrowVolume && !given.HasLevel(state.LevelRealSize): // Older members need a host.
 			case mayBeElsewhere:
 				j.Op.From = "" // The host is not known yet: the earlier job may be retried on another.
 			}

@@ -17,9 +17,6 @@ type checks map[spec.Address]*draft.Job
 // addChecks adds a readiness check after each boot that doesn't wait by itself, and one for each guest that is away
 // since an earlier operation.
 func addChecks(given *input.Given, out *draft.Draft) checks {
-	if !given.HasLevel(state.LevelRealSize) {
-		return nil
-	}
 	last, needed := checks{}, map[spec.Address]bool{}
 	for _, j := range slices.Clone(out.Jobs) {
 		want := given.Index.Instances[j.Op.Instance]

@@ -33,7 +33,7 @@ func shutDownFirst(given *input.Given, out *draft.Draft) (added bool) {
 			added = true
 		}
 		for _, taker := range takers[a] {
-			noteWhileOff(given, taker)
+			noteWhileOff(taker)
 		}
 	}
 	return added
@@ -104,8 +104,8 @@ func hostOf(given *input.Given, a spec.Address) spec.Address {
 }
 
 // noteWhileOff turns a job that was planned for a running guest into one for a guest that is off.
-func noteWhileOff(given *input.Given, j *draft.Job) {
-	j.Op.WhileOff = given.HasLevel(state.LevelDefaults)
+func noteWhileOff(j *draft.Job) {
+	j.Op.WhileOff = true
 	if j.Op.Action != state.Detach {
 		j.Op.Block, j.Change.Interrupts = "", false
 		j.Change.Details = []string{"while it is off"}

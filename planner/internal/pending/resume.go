@@ -103,7 +103,7 @@ func resumeOperation(
 // backsUpDeadGuest reports whether an operation is a backup of a guest that has gone down, or whose host is fenced.
 func backsUpDeadGuest(given *input.Given, hosts *fleet.Hosts, op *state.Operation) bool {
 	in, ok := given.State.Instances.Get(string(op.Instance))
-	if !ok || !op.ReadsForBackup() || !given.HasLevel(state.LevelDrift) || hosts.Get(in.Host) == nil {
+	if !ok || !op.ReadsForBackup() || hosts.Get(in.Host) == nil {
 		return false
 	}
 	h := hosts.Get(in.Host)

@@ -40,7 +40,7 @@ func confineNIC(given *input.Given, in *spec.Instance, nic state.NIC) state.NIC 
 		return nic // The common case needs no look at the network.
 	}
 	network := given.Index.Networks[nic.Network]
-	if network == nil || network.Unfiltered() != "" || !given.SupportsStrictFilters() {
+	if network == nil || network.Unfiltered() != "" {
 		return nic
 	}
 	if nic.Open && isGuestOn(in, nic.Network) {

@@ -39,12 +39,7 @@ func OrderHandovers(given *input.Given, out *draft.Draft) *Handovers {
 	hs.incoming, hs.visited = map[*draft.Job][]*handover{}, map[*draft.Job]bool{}
 	hs.detours = map[*draft.Job]*draft.Job{}
 	for _, h := range hs.all {
-		switch {
-		case h.gives == nil || !isNewTaker(h.takes):
-		case h.gives.Op.Action == state.Rewire && !given.HasLevel(state.LevelDrift):
-			h.obstacle = fmt.Sprintf("That takes two applies until all members are updated. Give %s an unused "+
-				"address and apply, then give %s to %s.", h.from, h.what, h.to)
-		default:
+		if h.gives != nil && isNewTaker(h.takes) {
 			hs.incoming[h.takes] = append(hs.incoming[h.takes], h)
 		}
 	}

@@ -197,7 +197,7 @@ func withPortSecurity(given *input.Given, in *spec.Instance, nic state.NIC, n sp
 	if isGuestOn(in, nic.Network) {
 		n = spec.NIC{Allow: n.Allow}
 	}
-	nic.Strict = nic.Strict || (nic.Open || len(n.Allow) > 0) && given.SupportsStrictFilters()
+	nic.Strict = nic.Strict || (nic.Open || len(n.Allow) > 0)
 	nic.Allow = strings.Join(n.Allow, " ")
 	nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
 	// With security groups, an instance keeps its filter until RefuseUnfiltered is answered.

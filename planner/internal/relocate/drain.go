@@ -168,7 +168,7 @@ func offerRoll(h *fleet.Host, stuck []*fleet.Instance) []string {
 func (r *relocator) describeHolders(stuck []*plan.Unplaced) (lines []string) {
 	st, told := r.given.State, map[string]bool{"": true}
 	for _, u := range stuck {
-		if tenant := u.Address.Tenant(); !told[tenant] && st.Level >= state.LevelTeams &&
+		if tenant := u.Address.Tenant(); !told[tenant] &&
 			st.QuotaOf(tenant).Allows(spec.QuotaHoldHosts) {
 			told[tenant] = true
 			lines = append(lines, fmt.Sprintf("Stack %s has hold_hosts = true in its quota. "+

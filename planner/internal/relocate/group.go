@@ -51,7 +51,7 @@ func (r *relocator) formGroups(grouped []*fleet.Instance) {
 		}
 	}
 	for _, group := range r.groupsOfSeveral() {
-		group.maySplit = r.given.State.Level >= state.LevelServed && r.maySplit(group.spec)
+		group.maySplit = r.maySplit(group.spec)
 		for _, inst := range group.instances {
 			r.groupOf[inst] = group
 		}
@@ -117,10 +117,6 @@ func (r *relocator) tiedReason(inst *fleet.Instance) state.Reason {
 		"set split_while_moving = true in %s%s, or stop them all",
 		phrase.Count(r.future.Members(g.Address, inst.Host.Ordinal), "member", "members"), g.Name, inst.Host.Name(),
 		g.Address, draft.At(g.Source))
-	if g.SplitWhileMoving {
-		m = fmt.Sprintf("group %s moves as a whole, which needs level %d of the record; it has %d",
-			g.Name, state.LevelServed, r.given.State.Level)
-	}
 	return state.Reason{Code: plan.CodeGroupTogether, Message: m}
 }
 

@@ -190,8 +190,7 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 			KeepsSource: r.keepsSource(m.inst, m.kind), OntoReplica: r.isOntoReplica(m)},
 		From: from.Ordinal, To: m.to, Occupant: r.occupant(m.inst),
 	}
-	isNamed := m.inst.MoveAsk != nil && m.inst.MoveAsk.Host != "" || m.inst.EvacuateTo != ""
-	j.Op.Named = isNamed && r.given.HasLevel(state.LevelFailover)
+	j.Op.Named = m.inst.MoveAsk != nil && m.inst.MoveAsk.Host != "" || m.inst.EvacuateTo != ""
 	var losses []string
 	if untied := fleet.Untied(m.inst.Have, m.inst.Want); untied != m.inst.Have && m.kind.FromDead() {
 		j.Op.Setup = new(untied.Setup.OrNone())
@@ -227,12 +226,9 @@ func (r *relocator) planMove(m *move, reason state.Reason) {
 
 // describeAutostart tells what becomes of an adopted guest's autostart, if it has that.
 func (r *relocator) describeAutostart(m *move) []string {
-	found, level := m.inst.Have.Found, r.given.State.Level
-	switch {
-	case found == nil || m.inst.Want.Autostart || !found.Autostart && (m.inst.Domain == nil || !m.inst.Domain.Autostart):
+	found := m.inst.Have.Found
+	if found == nil || m.inst.Want.Autostart || !found.Autostart && (m.inst.Domain == nil || !m.inst.Domain.Autostart) {
 		return nil
-	case level > 0 && level < state.LevelIdentity:
-		return []string{`its autostart is off from then on; on_poweroff = "restart" has novaplan start it instead`}
 	}
 	return []string{
 		"libvirt's autostart is off from then on: a server or the next apply starts it after its host reboots",
@@ -242,7 +238,7 @@ func (r *relocator) describeAutostart(m *move) []string {
 // keepsSource reports whether a move waits to be confirmed. Only one that a user has asked for does, and not that of
 // a group, whose members can't go back one by one.
 func (r *relocator) keepsSource(inst *fleet.Instance, kind state.Kind) bool {
-	return kind == state.Cold && inst.MoveAsk != nil && inst.Want.KeepsOld() && r.given.HasLevel(state.LevelTeams) &&
+	return kind == state.Cold && inst.MoveAsk != nil && inst.Want.KeepsOld() &&
 		inst.Have.Found == nil && (inst.Have.Kept == nil || inst.Have.KeptSource() != nil) && !r.movesWithGroup(inst)
 }
 

@@ -42,7 +42,7 @@ func adviseOnHeld(given *input.Given, h *fleet.Host, held []string) []string {
 
 // writeOff ends the instances and volumes that have left the spec with a host that was declared off for good.
 func writeOff(given *input.Given, holds input.Holds, out *draft.Draft, h *fleet.Host, c *contents) {
-	if !h.Recorded.Gone || !isSilent(h) || !given.HasLevel(state.LevelRealSize) {
+	if !h.Recorded.Gone || !isSilent(h) {
 		return
 	}
 	ended := map[spec.Address]bool{}

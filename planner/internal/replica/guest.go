@@ -145,7 +145,7 @@ func withDisksAfter(in *state.Instance, op *state.Operation) *state.Instance {
 func (p *placer) mayDecide(g *guest) bool {
 	a, home := g.want.Address, p.hosts.All[g.home]
 	if !p.given.Owns(a) || p.holds.Has(a) || p.holds.Has(home.Address()) || home.Spec == nil || home.IsOutOfReach() ||
-		g.will.Phase == state.Frozen || !p.given.HasLevel(state.LevelDrift) {
+		g.will.Phase == state.Frozen {
 		return false
 	}
 	// The drift controller approves all changes of a guest or none, so a placement must not hold up a repair.

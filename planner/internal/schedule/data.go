@@ -10,7 +10,7 @@ import (
 
 // askForMove makes a request ask only for the room that a move of the instance's disks takes.
 func (pk *Picker) askForMove(q *placement.Request, in *state.Instance) {
-	q.Existing, q.InPlace, q.Data = pk.given.HasLevel(state.LevelRealSize), in.Pool.Shared, pk.Data(in)
+	q.Existing, q.InPlace, q.Data = true, in.Pool.Shared, pk.Data(in)
 	q.Volumes = slices.DeleteFunc(q.Volumes, isShared)
 }
 

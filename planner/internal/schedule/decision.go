@@ -17,7 +17,7 @@ func (pk *Picker) NoteDecision(q *placement.Request, at int) {
 	if g := q.Group; g != nil && (g.Policy == spec.SoftAffinity || g.Policy == spec.SoftAntiAffinity) {
 		pk.softMembers[q.Instance] = q
 	}
-	if !pk.given.Options.Decisions || at < 0 || pk.given.State.Level < state.LevelMaintenance {
+	if !pk.given.Options.Decisions || at < 0 {
 		return
 	}
 	delete(pk.decisions, q.Instance)

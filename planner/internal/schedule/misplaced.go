@@ -116,16 +116,6 @@ func (pk *Picker) MoveObstacle(inst *fleet.Instance) state.Reason {
 			Message: fmt.Sprintf("stays on %s, which has its disks from before its last resize: "+
 				"confirm or revert that first", inst.Host.Name())}
 	}
-	for _, v := range pk.volumes.Needs(inst.Want) {
-		if v.Host == inst.Have.Host && !pk.volumes.CanTravel() {
-			return state.Reason{
-				Code: plan.CodeVolume,
-				Message: fmt.Sprintf("stays on %s, where %s is in a local pool: detach that first, "+
-					"or upgrade every member",
-					inst.Host.Name(), v.Address),
-			}
-		}
-	}
 	return rescueObstacle(inst)
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/placement"
-	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -100,9 +99,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		// Whoever approved a move onto a replica hasn't agreed to hours of copying, so that is left to the next plan.
 		return "", &placement.Placement{}
 	}
-	// An older record doesn't tell whether a request has named the host.
-	if op.Named || op.Reason.Code == plan.ReasonRequested && op.Action == state.Migrate &&
-		!pk.given.HasLevel(state.LevelFailover) {
+	if op.Named {
 		return "", &placement.Placement{}
 	}
 	if op.Kind.Returns() && op.Build.PatchObstacle() != nil {

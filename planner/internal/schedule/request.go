@@ -40,7 +40,7 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 			proto.Zone = z.Name
 		}
 		properties := propertiesOf(proto.Image)
-		proto.SPICE, proto.Hardware = pk.given.State.WantsSPICE(in.Display, properties),
+		proto.SPICE, proto.Hardware = in.Display.WantsSPICE(properties),
 			compat.WantedHardware(in, proto.Flavor, properties, nil)
 		needs, _ := pk.given.NeedsOf(in, nil) // guard.CheckNeeds reports a mistake.
 		proto.Size, proto.Demand = proto.Size.WithNeeds(needs), placement.NewDemand(needs, nil, nil)
@@ -52,7 +52,7 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 	if pk.given.Spec.Scheduler.HasOwn() {
 		r.Stack = cmp.Or(in.Address.Tenant(), pk.given.Spec.Stack, spec.DefaultStack)
 	}
-	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(pk.given, in, nil)
+	r.Volumes, r.Filtered = pk.volumes.Needs(in), port.WantsFilters(pk.given, in, nil)
 	if in.KeepsForeignHardware() {
 		r.Hardware = compat.WantedHardware(in, r.Flavor, propertiesOf(r.Image), in.NICs)
 	}
@@ -122,7 +122,7 @@ func (pk *Picker) askForRootDisk(q *placement.Request, inst *fleet.Instance) {
 	q.Image = new(*cmp.Or(block, &spec.Image{Address: have.Image, Name: have.Image.Short()}))
 	q.Image.Properties = have.Setup.OrNone().Security.Over(
 		spec.MergeProperties(have.InheritedProperties(block), inst.Want.Properties))
-	q.SPICE = pk.given.State.WantsSPICE(inst.Want.Display, q.Image.Properties)
+	q.SPICE = inst.Want.Display.WantsSPICE(q.Image.Properties)
 	q.Hardware = compat.WantedHardware(inst.Want, q.Flavor, q.Image.Properties, inst.Want.NICs)
 }
 

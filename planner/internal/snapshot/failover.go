@@ -24,9 +24,6 @@ func findReplica(given *input.Given, inst *fleet.Instance) (_ *state.ReplicaCopy
 	if given.State.ReplicaOf(inst.Have) == nil && inst.Want.Replica == nil {
 		return nil, ""
 	}
-	if !given.HasLevel(state.LevelFailover) {
-		return given.State.UsableReplica(inst.Have)
-	}
 	return given.State.StartableReplica(inst.Have)
 }
 
@@ -42,9 +39,7 @@ func OfferReplica(given *input.Given, inst *fleet.Instance) string {
 		offer += ", although " + doubt
 	}
 	want := *inst.Want
-	if given.HasLevel(state.LevelFailover) { // See mayFailOver.
-		want.Locked, want.Lifecycle.PreventDestroy = "", false
-	}
+	want.Locked, want.Lifecycle.PreventDestroy = "", false // The trash holds its disks, so protections allow this.
 	return guard.AdviseRestoreElsewhere(&fleet.Instance{Have: inst.Have, Want: &want}, offer+".")
 }
 
@@ -125,7 +120,8 @@ func (r *restorer) failOver() bool {
 		return r.refuse(plan.CodeTransition, cmp.Or(flaw, "it has no replica"),
 			advise.Command("restore %s", inst.Address())+" restores it from a backup.")
 	}
-	if !r.mayFailOver() {
+	// Protections don't speak against a failover, because the trash holds the disks until a person decides.
+	if guard.RefuseObstacle(r.out, r.inst, state.CanSnapshot) {
 		return false
 	}
 	var names, empty []string
@@ -152,25 +148,6 @@ func (r *restorer) failOver() bool {
 	inst.Restore.Details = append(details, r.describeLeaving(), describeLoss(r.given, replica.At))
 	if flaw != "" {
 		r.warnOfDoubt(flaw, empty)
-	}
-	return true
-}
-
-// mayFailOver reports whether a lost instance may leave its disks for its replica, and adds errors if not. Protections
-// don't speak against that once the trash holds those disks until a person decides.
-func (r *restorer) mayFailOver() bool {
-	inst := r.inst
-	if r.given.HasLevel(state.LevelFailover) {
-		return !guard.RefuseObstacle(r.out, inst, state.CanSnapshot)
-	}
-	isLocked := guard.RefuseLocked(r.out, inst, inst.Want.Locked, "restore")
-	if guard.RefuseReplacingDisks(r.out, inst) || isLocked {
-		return false
-	}
-	for _, d := range inst.Have.ReplicatedDisks() {
-		if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
-			return r.refuseProtected(v)
-		}
 	}
 	return true
 }

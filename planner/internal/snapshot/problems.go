@@ -78,8 +78,8 @@ func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.D
 }
 
 // IsStreamed reports whether the backups of a block leave the host without a copy there.
-func IsStreamed(st state.State, b *spec.Backup) bool {
-	return b.Elsewhere() && (b.Pool == "" || b.Key != "") && (st.Level == 0 || st.Level >= state.LevelRealSize)
+func IsStreamed(b *spec.Backup) bool {
+	return b.Elsewhere() && (b.Pool == "" || b.Key != "")
 }
 
 // streamMiB is the room that a backup needs to begin, if it IsStreamed.
@@ -111,7 +111,7 @@ func findHostProblem(st state.State, s *spec.Spec, b *spec.Backup, have *state.I
 		}
 	}
 	remedy := "free some, or give the backup block another pool"
-	if IsStreamed(st, b) {
+	if IsStreamed(b) {
 		written, remedy = streamMiB, "free some"
 	}
 	for _, p := range h.Inventory.Pools {
@@ -153,14 +153,9 @@ func warnAlwaysFull(given *input.Given, out *draft.Draft) {
 		return
 	}
 	var full []spec.Address
-	detail := `Only disks in a pool of type "dir" keep track of changes`
-	tracksRunning := given.HasLevel(state.LevelRealSize)
-	if tracksRunning {
-		detail += " while their guest is off"
-	}
 	isFull := func(d *state.Desired, in *spec.Instance) bool {
 		return wantsRawIncrements(given, d, in) &&
-			(!tracksRunning || in.State == spec.Stopped || in.State == spec.Suspended)
+			(in.State == spec.Stopped || in.State == spec.Suspended)
 	}
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
@@ -172,7 +167,8 @@ func warnAlwaysFull(given *input.Given, out *draft.Draft) {
 	if len(full) > 0 {
 		out.Warn(plan.Message{Code: plan.CodeUnsupported, Address: full[0], Source: given.Index.Instances[full[0]].Source,
 			Summary: "every backup copies the raw disks of " + phrase.Addresses(full) + " in full",
-			Detail:  []string{detail + ". Leave room for that, or keep fewer."},
+			Detail: []string{`Only disks in a pool of type "dir" keep track of changes while their guest is off. ` +
+				"Leave room for that, or keep fewer."},
 		})
 	}
 }

@@ -32,7 +32,7 @@ func selectStartable(given *input.Given, due []*backup) (startable []*backup) {
 	for rank := range lastRank + 1 {
 		for _, b := range due {
 			t := others
-			if b.Rules.Bucket != "" && given.State.Level >= state.LevelDrift {
+			if b.Rules.Bucket != "" {
 				t = streams
 			}
 			if owner := b.Address.Tenant(); !picked[b] && t.isFree(b.host) && t.rank(owner, b.host) <= rank {

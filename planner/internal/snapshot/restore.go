@@ -103,13 +103,8 @@ func (r *restorer) restoreLost() bool {
 }
 
 func (r *restorer) describeLeaving() string {
-	text := fmt.Sprintf("it leaves %s with its UUID and addresses; what it had goes to the trash", r.inst.Host.Name())
-	if r.given.HasLevel(state.LevelFailover) {
-		text += ", and stays there until you decide"
-	} else if r.inst.NewPools == nil {
-		text += " for " + phrase.Duration(r.inst.Have.TrashRetention)
-	}
-	return text
+	return "it leaves " + r.inst.Host.Name() + " with its UUID and addresses; " +
+		"what it had goes to the trash, and stays there until you decide"
 }
 
 // mayComeEmpty reports whether an instance may go on without the data of a disk on its dead host, and adds an error if
@@ -303,7 +298,7 @@ func (r *restorer) findSnapshot() bool {
 // isYoungerThan reports whether the instance may have been made to take another's snapshot. For an older one, the name
 // of that snapshot is more likely a slip.
 func (r *restorer) isYoungerThan(s *state.DiskSnapshot) bool {
-	return r.given.State.Level >= state.LevelRealSize && s.Instance != "" && r.inst.Have.Found == nil &&
+	return s.Instance != "" && r.inst.Have.Found == nil &&
 		r.inst.Have.CreatedAt.After(s.At)
 }
 

@@ -87,9 +87,6 @@ func (c *restoreCheck) measureNeeds(have *state.Instance) (needs []poolNeed) {
 	}
 	for _, d := range have.BackedUpDisks() {
 		pool, data := have.PoolOf(d.Disk), c.lastFullBytes(have, d.Name)>>20
-		if c.st.Level > 0 && c.st.Level < state.LevelRealSize && !pool.Traits().Files { // It passes through a file.
-			add(pool.FilePool(), data)
-		}
 		if h := c.seen.Hosts[have.Host]; h != nil && pool.Traits().Files {
 			data = max(data, h.Written[d.Path], c.seen.Written[d.Path])
 		}

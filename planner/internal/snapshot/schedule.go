@@ -49,13 +49,12 @@ func (t *Turn) IsOverdue(st state.State, now time.Time) bool {
 
 // timetable computes turns.
 type timetable struct {
-	level     uint32
 	last      map[string]time.Time
 	schedules map[spec.Backup]spec.BackupSchedule
 }
 
 func newTimetable(st state.State) *timetable {
-	return &timetable{st.Level, lastBackups(st), map[spec.Backup]spec.BackupSchedule{}}
+	return &timetable{lastBackups(st), map[spec.Backup]spec.BackupSchedule{}}
 }
 
 func (tt *timetable) turnOf(address spec.Address, rules *spec.Backup, uuid string, created time.Time) Turn {
@@ -68,7 +67,7 @@ func (tt *timetable) turnOf(address spec.Address, rules *spec.Backup, uuid strin
 	switch {
 	case !t.Last.IsZero() && !t.Last.Before(created):
 		t.Since, t.Due = t.Last, schedule.DueAfter(t.Last)
-	case rules.Elsewhere() && tt.level >= state.LevelRealSize:
+	case rules.Elsewhere():
 		t.Due, _ = schedule.Window(created.Add(min(rules.Interval, firstBackupAfter)))
 	default: // A snapshot of a new root disk would equal its image.
 		t.Due = schedule.DueAfter(created)

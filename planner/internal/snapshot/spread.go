@@ -28,7 +28,7 @@ type fullCopy struct {
 
 // spreadFullCopies decides which of the backups are full ahead of their time.
 func spreadFullCopies(given *input.Given, tt *timetable, due []*backup) {
-	if len(due) == 0 || given.State.Level < state.LevelRealSize {
+	if len(due) == 0 {
 		return
 	}
 	copies := foreseeFullCopies(given, tt)
@@ -61,7 +61,7 @@ func foreseeFullCopies(given *input.Given, tt *timetable) map[spec.Address]fullC
 	copies, cycles := map[spec.Address]fullCopy{}, map[cycle][]int64{}
 	for t := range tt.turns(st, given.Spec) {
 		key := cycle{t.Rules.Interval, t.Rules.ChainLength()}
-		if key.interval < day || key.length < 2 || !t.Rules.Elsewhere() || st.HasOpenChains(t.Rules) {
+		if key.interval < day || key.length < 2 || !t.Rules.Elsewhere() || t.Rules.FullEvery == 0 {
 			continue
 		}
 		all := st.BackupsOf(t.uuid)

@@ -113,7 +113,7 @@ func (l Loss) remedy() string {
 // backup or snapshot is newer.
 func (l Loss) newestReplica() (_ *state.ReplicaCopy, flaw string) {
 	replica, flaw := l.given.State.StartableReplica(l.in)
-	if replica == nil || flaw != "" && !l.given.HasLevel(state.LevelFailover) {
+	if replica == nil {
 		return nil, ""
 	}
 	if source, _ := l.findSource(); source != nil && source.At.After(replica.At) {

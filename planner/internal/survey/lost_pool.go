@@ -109,7 +109,7 @@ func isLostToAll(hosts *fleet.Hosts, in *state.Instance, d state.Disk) (isLost b
 func WarnUnusableDisks(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *fleet.Instance) (waits bool) {
 	in, disks := inst.Have, inst.Have.BackedUpDisks()
 	i := slices.IndexFunc(disks, func(d state.NamedDisk) bool { return isLostToAll(hosts, in, d.Disk) })
-	if i < 0 || !given.HasLevel(state.LevelRealSize) {
+	if i < 0 {
 		return false
 	}
 	advice := otherPoolAdvice
@@ -132,7 +132,7 @@ func choosePools(
 	given *input.Given, in *state.Instance, isPoolLost bool, isUnusable func(state.Disk) bool,
 ) state.Recovery {
 	want := given.Index.Instances[in.Address]
-	if want == nil || !given.HasLevel(state.LevelRealSize) {
+	if want == nil {
 		return state.Recovery{}
 	}
 	found := state.Recovery{Pools: map[string]state.Pool{}}

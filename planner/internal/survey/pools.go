@@ -121,7 +121,7 @@ func findUsers(st state.State, host spec.Address, pool string) (users []spec.Add
 // warnUnidentifiedPools warns of a shared directory without an identity, if its hosts disagree, or if the guests of a
 // fenced host are about to depend on it.
 func warnUnidentifiedPools(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
-	if given.IsTenant() || given.State.Level < state.LevelFailover || given.Options.IsWhatIf() {
+	if given.IsTenant() || given.Options.IsWhatIf() {
 		return
 	}
 	for i := range given.Spec.Pools {

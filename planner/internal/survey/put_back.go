@@ -90,9 +90,7 @@ func (m mender) decide() {
 			return
 		}
 	}
-	if len(remade) > 0 && !m.given.HasLevel(state.LevelDrift) {
-		m.report(remade[0], "Update all servers, and apply: older ones can't put it back.")
-	} else if len(remade) > 0 && m.shouldPutBack() {
+	if len(remade) > 0 && m.shouldPutBack() {
 		j := m.out.Act(m.inst, state.PutBack, plan.ActUpdate, state.Reason{
 			Code: plan.ReasonFoundNoFile, Message: "it couldn't start without " + phrase.List(remade, 4),
 		})

@@ -18,7 +18,6 @@ import (
 // admitDamaged decides about an instance that lacks its domain or disks, and reports whether more may be planned.
 func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 	ask, isLost := l.given.AskFor(inst.Address()), len(loss.Disks) > 0
-	canRecover := l.given.HasLevel(state.LevelRealSize)
 	switch {
 	case ask != nil && ask.Action == plan.AskRestore,
 		ask != nil && ask.Action == plan.AskRebuild && (isLost || mayLackFiles(inst)):
@@ -29,7 +28,7 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 			inst.Domain = new(*d) // The loss has paused it, and it can't be resumed first.
 			inst.Domain.Power = observed.PowerRunning
 		}
-		inst.Recovers = canRecover && loss.MayBeFinal() && !loss.needsConfirmation()
+		inst.Recovers = loss.MayBeFinal() && !loss.needsConfirmation()
 		return inst.Domain != nil || l.admitRecovery(inst, ask, loss)
 	case ask != nil && inst.Domain != nil && ask.Action != plan.AskStart: // A revert, for one, has other disks.
 		return true
@@ -46,7 +45,7 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 			l.draft.WarnUnreached(describeLoss(inst, loss, "be copied to another pool"))
 		}
 		return false
-	case isLost && !(canRecover && loss.isGivenUp(inst.Want)):
+	case isLost && !loss.isGivenUp(inst.Want):
 		if len(l.given.Options.Asks) == 0 {
 			l.draft.WarnUnreached(describeLoss(inst, loss, "start"))
 		}
@@ -79,8 +78,6 @@ func (l *Locator) admitRecovery(inst *fleet.Instance, ask *plan.Ask, loss Loss) 
 	switch {
 	case loss.unmounted:
 		m = describeLoss(inst, loss, string(ask.Action))
-	case !l.given.HasLevel(state.LevelRealSize):
-		m.Detail = []string{"Update all servers first: older ones can't do that without its domain."}
 	case !l.isNowhereElse(inst):
 		m.Detail = []string{"It may be on another host; see the warning about it."}
 	default:
@@ -104,7 +101,7 @@ func (l *Locator) CompleteRecovery(inst *fleet.Instance) {
 	}
 	loss := FindLoss(l.given, inst.Have, d)
 	i := slices.IndexFunc(jobs, func(j *draft.Job) bool { return j.Op.Action == state.Rebuild })
-	if i < 0 || d != nil && len(loss.Disks) == 0 || loss.unmounted || !l.given.HasLevel(state.LevelRealSize) {
+	if i < 0 || d != nil && len(loss.Disks) == 0 || loss.unmounted {
 		return
 	}
 	j, blank := jobs[i], []state.NamedDisk(nil)

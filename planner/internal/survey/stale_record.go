@@ -20,13 +20,13 @@ func refuseOldCopy(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	}
 	var names []string
 	for _, h := range hosts.All {
-		if h.Observed != nil && fleet.IsAhead(h.Observed, given.State.WorkedIn()) {
+		if h.Observed != nil && fleet.IsAhead(h.Observed, given.State.Epoch) {
 			names = append(names, h.Name())
 		}
 	}
 	out.Fail(plan.Message{Code: plan.CodeBehind, Blocks: true,
 		Summary: fmt.Sprintf("this record stopped in epoch %d, but epoch %d has worked on %s: it is an old copy",
-			given.State.WorkedIn(), epoch, phrase.List(names, 4)),
+			given.State.Epoch, epoch, phrase.List(names, 4)),
 		Detail: []string{"Use the copy that was used last; two that work on the same hosts would undo each other.",
 			"If it is lost, `novaplan takeover` rebuilds this one from what is on the hosts."}})
 }

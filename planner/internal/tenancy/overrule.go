@@ -22,7 +22,7 @@ const (
 // Overrule returns p, or a plan that empties more of the draining hosts by going against the blocks of tenants. It
 // does so only for the guests that would stay otherwise, and no further than needed. compute makes a plan.
 func Overrule(given *input.Given, p *plan.Plan, compute func(*input.Given) *plan.Plan) *plan.Plan {
-	if given.IsTenant() || given.Options.Unasked || given.State.Level < state.LevelTeams {
+	if given.IsTenant() || given.Options.Unasked {
 		return p
 	}
 	const rounds = 2 * liftsRules // Moving one guest may show that another is stuck.

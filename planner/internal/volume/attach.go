@@ -123,7 +123,7 @@ func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
 	bus := inst.Want.DiskBusOf(v.want.Address)
 	if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "attach") ||
 		!l.checkPluggable(inst, "get", v.want.Address, bus) || !l.checkSlot(inst, v.want.Address) ||
-		!l.checkAvailable(inst.Want, v, inst.Host, l.CanTravel()) {
+		!l.checkAvailable(inst.Want, v, inst.Host, true) {
 		return
 	}
 	h := l.futureHost(inst)

@@ -109,9 +109,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), name), Format: format,
 		Bytes: int64(v.want.Size) << 20, TrashRetention: v.want.TrashRetention,
 	}
-	if level := l.given.State.Level; level == 0 || level >= state.LevelTeams {
-		v.have.Image = l.given.State.VolumeImage(address)
-	}
+	v.have.Image = l.given.State.VolumeImage(address)
 	if l.draft.Claims[h] != nil {
 		v.wait = append(v.wait, l.draft.Claims[h])
 	}
@@ -203,7 +201,7 @@ func (l *Ledger) delete(v *entry) {
 		return
 	}
 	reason := state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"}
-	if l.given.Options.Destroy && l.given.HasLevel(state.LevelRealSize) {
+	if l.given.Options.Destroy {
 		reason = state.Reason{Code: plan.ReasonDestroy, Message: "destroy was asked for"}
 	}
 	promise := draft.PromiseTrash(v.have.TrashRetention)

@@ -14,11 +14,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// CanTravel reports whether every member of the cluster can move a local volume to another host.
-func (l *Ledger) CanTravel() bool {
-	return l.given.State.Level == 0 || l.given.State.Level >= state.LevelAdoption
-}
-
 // Carried returns the local volumes that a migration of an instance would take along.
 func (l *Ledger) Carried(in *state.Instance) (carried []placement.Volume) {
 	for i := range in.Disks {
@@ -35,11 +30,7 @@ func (l *Ledger) Carried(in *state.Instance) (carried []placement.Volume) {
 
 // MoveNeeds is Needs for an instance that leaves a working host. Its local volumes there need room on the next one.
 func (l *Ledger) MoveNeeds(want *spec.Instance, have *state.Instance) []placement.Volume {
-	needs := l.Needs(want)
-	if !l.CanTravel() {
-		return needs
-	}
-	return append(slices.DeleteFunc(needs, func(v placement.Volume) bool { return v.Host == have.Host }),
+	return append(slices.DeleteFunc(l.Needs(want), func(v placement.Volume) bool { return v.Host == have.Host }),
 		l.Carried(have)...)
 }
 
@@ -154,7 +145,7 @@ func (l *Ledger) moveUnattached(v *entry) {
 	if from == nil || len(v.wait) > 0 && v.wait[len(v.wait)-1].Op.Action == state.MoveDisks {
 		return
 	}
-	leaves := !pool.Shared && l.hosts.IsDraining(from.Address()) && l.CanTravel()
+	leaves := !pool.Shared && l.hosts.IsDraining(from.Address())
 	if !leaves && !l.changesPool(v) {
 		return
 	}

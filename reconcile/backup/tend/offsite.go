@@ -120,7 +120,7 @@ func (t *Tender) copyBackup(ctx context.Context, b *state.Backup) error {
 
 // ForgetDamagedCopy forgets the copy of a backup that a restore has found damaged. No scan records it again unread.
 func (t *Tender) ForgetDamagedCopy(ctx context.Context, id string, where state.BackupStore) error {
-	if t.Record.State().Level < state.LevelDrift || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return nil
 	}
 	if err := t.Record.CommitStep(ctx, state.StepDamagedCopyPrefix+id); err != nil {

@@ -83,7 +83,7 @@ func (s *scanner) noteLocked(ctx context.Context, record Record) error {
 		_, isKnown := st.Backups.Get(id)
 		return isKnown
 	})
-	if len(unknown) == 0 || st.Level < state.LevelDrift {
+	if len(unknown) == 0 {
 		return nil
 	}
 	return record.CommitStep(ctx, state.StepLocked(unknown))
@@ -101,10 +101,6 @@ func (s *scanner) listAll(ctx context.Context) (dirs map[string][]string, err er
 	}
 	s.folders, dirs = backup.BySubfolder(files), map[string][]string{}
 	for _, dir := range slices.Sorted(maps.Keys(s.folders)) {
-		if dir != "" && s.Record.State().Level < state.LevelDrift {
-			s.Supervisor.Warn("subfolders are left out: upgrade all members of the cluster, and scan again")
-			break
-		}
 		for _, id := range append(backup.IDs(s.folders[dir]), backup.IDs(backup.Decrypted(s.folders[dir]))...) {
 			dirs[id] = append(dirs[id], dir)
 		}
@@ -179,10 +175,6 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 		return s.withDamage(*known, describeDamage(err)), nil
 	case err != nil:
 		return nil, err
-	case m.Backup.IsPlain() && s.Record.State().Level < state.LevelRealSize,
-		m.Backup.HasMovedDisk() && s.Record.State().Level < state.LevelDrift:
-		s.Supervisor.Warn(id + " is left out: upgrade all members of the cluster, and scan again")
-		return nil, nil
 	case m.Mode != s.Record.State().Mode:
 		s.Supervisor.Warn(fmt.Sprintf("%s is left out: it is of a fleet in mode %.10q", id, m.Mode))
 		return nil, nil
@@ -196,7 +188,7 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 		if at := slices.IndexFunc(b.Copies, s.where.Same); at >= 0 {
 			b.Copies = slices.Clone(b.Copies)
 			b.Copies[at].Key, b.Copies[at].Dir = s.where.Key, s.where.Dir
-		} else if s.Record.State().Level >= state.LevelIdentity {
+		} else {
 			return s.withCopy(ctx, b)
 		}
 		return &b, nil
@@ -267,11 +259,8 @@ func (s *scanner) withOrigin(m *backup.Manifest, known *state.Backup) state.Back
 	if known == nil { // Another fleet's stack is unrelated to a local stack of the same name.
 		b.Instance, b.Pinned = b.Instance.Local(), true
 	}
-	if st.Level >= state.LevelIdentity {
-		b.Origin = &state.BackupOrigin{Fleet: fmt.Sprintf("%.200s", m.Fleet), Cluster: fmt.Sprintf("%.36s", m.Cluster)}
-	}
-	if st.Level >= state.LevelDrift {
-		b.Origin.Stack = m.Backup.Instance.Tenant()
+	b.Origin = &state.BackupOrigin{
+		Fleet: fmt.Sprintf("%.200s", m.Fleet), Cluster: fmt.Sprintf("%.36s", m.Cluster), Stack: m.Backup.Instance.Tenant(),
 	}
 	return b
 }

@@ -126,8 +126,10 @@ func (s *site) write(clusterID string, parent *state.Backup) *state.Backup {
 	copy(qcow2, "QFI\xfb\x00\x00\x00\x02")
 	binary.BigEndian.PutUint32(qcow2[20:], 16)
 	binary.BigEndian.PutUint64(qcow2[24:], 1<<30)
-	s.must(backup.SaveDisk(s.t.Context(), s.open(daily), backup.DiskFile(b.ID, 0), &b.Disks[0],
-		func(w io.Writer) error { _, err := w.Write(qcow2); return err }))
+	readBack, err := backup.PutDisk(s.t.Context(), s.open(daily), backup.DiskFile(b.ID, 0), &b.Disks[0],
+		func(w io.Writer) error { _, err := w.Write(qcow2); return err })
+	s.must(err)
+	s.must(readBack(s.t.Context()))
 	s.must(backup.WriteManifest(s.t.Context(), s.open(daily), backup.Manifest{Cluster: clusterID, Backup: *b}))
 	return b
 }

@@ -61,7 +61,7 @@ func (v *verifier) verifyIn(ctx context.Context, b *state.Backup, where state.Ba
 		return err
 	case err != nil && !errors.Is(err, backup.ErrDamaged):
 		v.complain(fmt.Sprintf("%s can't be read in %s: %s", b.ID, where, err))
-		if (!isCopy || where.Managed) && v.Record.State().Level >= state.LevelDrift { // A user's copy may be put away.
+		if !isCopy || where.Managed { // A user's copy may be put away.
 			why := map[string]string{b.ID: fmt.Sprintf("in %s: %s", where, err)}
 			return v.Record.CommitBackups(ctx, &state.BackupNews{Unreadable: why})
 		}

@@ -29,7 +29,7 @@ type Straying struct {
 
 // mayStray reports whether libvirt may have started a guest that has a disk in a share with an identity.
 func mayStray(st state.State, in *state.Instance) bool {
-	return st.Level >= state.LevelDefaults && in.Phase == state.Active && in.HasAutostart() &&
+	return st.MayStray(in) &&
 		len(identitiesOf(st, writtenFiles(in)...)) > 0
 }
 

@@ -67,9 +67,6 @@ type imageScan struct {
 // recorded disk counts as ours.
 func (c *Cache) RecordUse(ctx context.Context) error {
 	st := c.Record.State()
-	if st.Level < state.LevelServed { // An older member would halt on the command.
-		return nil
-	}
 	sample := sampleDisks(st)
 	scan, err := c.scanImages(ctx, st, sample.selects)
 	if len(st.IdleImages()) > 0 || sample.missesImage(scan) {

@@ -241,7 +241,7 @@ func (v *vacating) forgetMissing(ctx context.Context, st state.State, there []st
 	for _, name := range there {
 		delete(gone, name)
 	}
-	if len(gone) == 0 || st.Level < state.LevelServed {
+	if len(gone) == 0 {
 		return nil
 	}
 	note := &state.NoteImages{Gone: slices.Sorted(maps.Values(gone))}

@@ -37,7 +37,7 @@ type Keeper struct {
 // pool that has one, and whose marker the last observation has seen.
 func (k *Keeper) Identify(ctx context.Context) error {
 	st, seen := k.Record.State(), k.LastObservation()
-	if st.Level < state.LevelFailover || st.Restoration.NeedsTakeover() || seen == nil {
+	if st.Restoration.NeedsTakeover() || seen == nil {
 		return nil
 	}
 	errs := []error{k.forgetUnshared(ctx)}

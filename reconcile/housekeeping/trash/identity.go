@@ -60,9 +60,6 @@ func (b *Bin) IdentifyOlder(ctx context.Context) error {
 
 func (b *Bin) identifyTrash(ctx context.Context, read func(*state.Trash) []state.FileIdentity) error {
 	st := b.Record.State()
-	if st.Level < state.LevelIdentity {
-		return nil
-	}
 	var commands []state.Command
 	for _, trash := range st.Trash.All() {
 		if files := read(trash); len(files) > 0 {

@@ -14,7 +14,7 @@ import (
 // Ceph pool active until it scans that.
 func (p *purge) ensurePool(ctx context.Context, h hypervisor.Host, at hostPool) error {
 	_, err := h.EnsurePool(ctx, at.pool)
-	if p.st.Level < state.LevelRealSize || !p.st.HasLeftPool(state.Pool{Path: at.pool.Path}) {
+	if !p.st.HasLeftPool(state.Pool{Path: at.pool.Path}) {
 		return err
 	}
 	if err == nil && !disk.TraitsOf(at.pool).Files {

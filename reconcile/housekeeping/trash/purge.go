@@ -110,7 +110,7 @@ func (p *purge) checkStillDue(trash *state.Trash) error {
 // isAbandoned reports whether an entry that can't be reached is on a host that has left the fleet for good.
 func (p *purge) isAbandoned(trash *state.Trash) bool {
 	h, known := p.st.Hosts.Get(string(trash.Host))
-	return p.st.Level >= state.LevelRealSize && !reach.IsShared(p.st, trash.Pool) &&
+	return !reach.IsShared(p.st, trash.Pool) &&
 		(p.st.IsRetired(trash.Host) || known && h.Gone && trash.Purged != nil)
 }
 
@@ -300,9 +300,7 @@ func (p *purge) deleteEntry(ctx context.Context, trash *state.Trash) error {
 		case errors.Is(err, disk.ErrReplaced):
 			spared = errors.Join(spared, fmt.Errorf(
 				"%w, so it is left alone and no longer in the trash; delete it by hand if nothing needs it", err))
-			if p.st.Level >= state.LevelIdentity {
-				done.Spared = append(done.Spared, f.Path())
-			}
+			done.Spared = append(done.Spared, f.Path())
 		case err != nil:
 			return err
 		}
@@ -366,16 +364,15 @@ func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Targ
 // sendDeletion deletes a file. The record knows beforehand if its name is an adopted guest's, which may come back.
 func (p *purge) sendDeletion(ctx context.Context, f *disk.Target) error {
 	sent, st := state.Deletion{Host: p.hosts[f], Path: f.Path()}, p.bin.Record.State()
-	isFirst := f.IsSame != nil && st.Level >= state.LevelIdentity && !st.MayBeDeleted(sent.Host, sent.Path)
+	isFirst := f.IsSame != nil && !st.MayBeDeleted(sent.Host, sent.Path)
 	if isFirst {
 		if err := commit.One(ctx, p.bin.Record, state.Command{Deletion: &sent}); err != nil {
 			return err
 		}
 	}
 	err := p.batch.Delete(ctx, f)
-	if err != nil && !errors.Is(err, disk.ErrInUse) && !errors.Is(err, disk.ErrReplaced) {
-		p.bin.DoubtName(sent.Host, sent.Path)
-	} else if answered := sent; isFirst {
+	isAnswered := err == nil || errors.Is(err, disk.ErrInUse) || errors.Is(err, disk.ErrReplaced)
+	if answered := sent; isFirst && isAnswered {
 		answered.Answered = true
 		err = errors.Join(err, commit.One(ctx, p.bin.Record, state.Command{Deletion: &answered}))
 	}

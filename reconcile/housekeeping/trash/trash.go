@@ -25,8 +25,6 @@ import (
 // Bin lists and deletes the entries of the trash. The hosts must have been observed before each call.
 type Bin struct {
 	*reach.Fleet
-	// DoubtName notes that a deletion of a path got no answer, and may still take effect.
-	DoubtName func(host spec.Address, path string)
 	// IsRead reports whether a download needs an entry, which then outlasts its time.
 	IsRead func(*state.Trash) bool
 }

@@ -24,7 +24,7 @@ const firmwareReads = 32
 // RefreshFirmware renews the oldest copies of UEFI variables and TPM state on each host, and makes the missing ones.
 func (k *Keeper) RefreshFirmware(ctx context.Context) error {
 	st, seen := k.Fleet.Record.State(), k.Fleet.LastObservation()
-	if st.Level < state.LevelRealSize || seen == nil || !reach.IsSurveyed(st) {
+	if seen == nil || !reach.IsSurveyed(st) {
 		return nil
 	}
 	hasFirmware := map[string]bool{}

@@ -14,7 +14,7 @@ import (
 // release. An evacuation can't ask their host.
 func (k *Keeper) NotePCI(ctx context.Context, seen *observed.Fleet) error {
 	st := k.Fleet.Record.State()
-	if st.Level < state.LevelRealSize || seen == nil {
+	if seen == nil {
 		return nil
 	}
 	var commands []state.Command

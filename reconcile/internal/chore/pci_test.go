@@ -41,7 +41,7 @@ func TestOnlyUnknownAddressesOfTheGuestsOwnDomainAreNoted(t *testing.T) {
 		d := observed.Domain{Address: in.Address, UUID: in.UUID, Cluster: "ours"}
 		d.PCI = map[string]string{"vda": "04:00.0"}
 		c.edit(in, &d)
-		rec := &countingRecord{st: state.State{ClusterID: "ours", Level: state.LevelRealSize}}
+		rec := &countingRecord{st: state.State{ClusterID: "ours", Level: state.Level}}
 		rec.st.Instances = rec.st.Instances.With(string(in.Address), in)
 		seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{
 			"host.a": {Domains: []observed.Domain{d}},

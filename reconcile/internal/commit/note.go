@@ -28,7 +28,7 @@ const (
 // Notes writes notes to the history. After an error it returns the notes to retry. A note that the record refuses is
 // logged and dropped, because it would be refused forever.
 func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwritten []Note, err error) {
-	if rec.State().Level < state.LevelServed || len(all) == 0 {
+	if len(all) == 0 {
 		return nil, nil
 	}
 	notes := all

@@ -12,7 +12,7 @@ import (
 const (
 	stepDeleting         = "deleting "            // The deletion is about to be sent.
 	stepDeletionAnswered = "deletion answered "   // No deletion is under way any more.
-	stepDeletionLost     = "unanswered deletion " // Earlier releases know only this, which follows the call.
+	stepDeletionLost     = "unanswered deletion " // Operations that earlier releases began have this after the call.
 )
 
 func deletionSuffix(at disk.Ref) string { return " " + string(at.Host) + " " + at.Path() }
@@ -26,9 +26,6 @@ func (j Journal) DeletingStep(at disk.Ref) string {
 func (j Journal) DeletionAnsweredStep(at disk.Ref) string {
 	return fmt.Sprint(stepDeletionAnswered, len(j.DeletionSteps(at)), deletionSuffix(at))
 }
-
-// UnansweredDeletionStep returns the step that tells an earlier release of a deletion without an answer.
-func UnansweredDeletionStep(at disk.Ref) string { return stepDeletionLost + deletionSuffix(at)[1:] }
 
 // MayBeDeleted reports whether a deletion of the file may have been sent, and is not known to have been answered.
 func (j Journal) MayBeDeleted(at disk.Ref) bool {

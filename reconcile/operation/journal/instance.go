@@ -36,7 +36,7 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		wanted := *op.Build
 		wanted.Generation, wanted.Assignment = recorded.Generation, recorded.Assignment
 		return &wanted, nil
-	case found && op.Kind == state.FromBackup && op.Build != nil && st.Level >= state.LevelRealSize:
+	case found && op.Kind == state.FromBackup && op.Build != nil:
 		restored := st.Restored(recorded, op.Backup)
 		op.Build = op.Build.From(restored.BuiltFrom())
 		return rebuiltInstance(op, restored), nil

@@ -36,7 +36,7 @@ func (t *takeover) noteDomain(host spec.Address, d *hypervisor.Domain) {
 // Skipped files are noted.
 func (t *takeover) selectLabelled(seen *observed.Fleet) state.RecordFound {
 	var found state.RecordFound
-	if !t.hasReadAllHosts() || t.st.Level < state.LevelLifecycle {
+	if !t.hasReadAllHosts() {
 		t.survey.Pools = nil // No conclusions were drawn from the pools.
 		for _, name := range t.use {
 			t.refuseUse(name, "not all hosts were read")
@@ -282,7 +282,7 @@ func (t *takeover) skipLabel(l *foundLabel, reason string) {
 
 // takeFirmware notes the UEFI variables and TPM state in a label that is recorded, unless their key is missing.
 func (t *takeover) takeFirmware(l *foundLabel) {
-	if l.Firmware == nil || t.st.Level < state.LevelRealSize {
+	if l.Firmware == nil {
 		return
 	}
 	if f, err := t.Operations.Firmware.Adopt(l.Cluster, *l.Firmware); err != nil {

@@ -27,9 +27,7 @@ func (e Env) abandonIfOldCopy(ctx context.Context, desired *spec.Spec, by string
 	outdate := state.Outdate{By: by, Incomplete: true,
 		Why: "this record was an old copy, and this was under way in it: " +
 			state.OutcomeUnknown}
-	if st := e.Record.State(); st.Level >= state.LevelDrift {
-		outdate.Hold = st.Restoration == nil // Its specs are as old as those of an archive.
-	}
+	outdate.Hold = e.Record.State().Restoration == nil // Its specs are as old as those of an archive.
 	for i := range desired.Hosts {
 		outdate.Unread = append(outdate.Unread, desired.Hosts[i].Address)
 	}

@@ -110,7 +110,7 @@ func (t *takeover) disksLeftOn(host spec.Address) (names []string) {
 // collectReplicaLeftovers finds the unexplained files that lost replicas have left in local pools, for the trash. Among
 // them may be disks that their guests have left behind, which were in the lost record's trash.
 func (t *takeover) collectReplicaLeftovers(found *state.RecordFound) {
-	if len(t.replicated) == 0 || t.st.Level < state.LevelDrift {
+	if len(t.replicated) == 0 {
 		return
 	}
 	owners, files := t.guestsWithoutReplica(), map[*state.Instance][]state.ReplicaFile{}

@@ -11,15 +11,7 @@ import (
 
 // spare keeps the old record's trash from deleting a skipped file that may have come back and got writes since.
 func (t *takeover) spare(in *foundPool, file string) {
-	if t.st.Level >= state.LevelFailover {
-		t.spared = append(t.spared, state.HostedDisk{Host: in.host, Pool: in.pool, Disk: state.Disk{Path: file}})
-		return
-	}
-	if at := slices.Index(t.survey.Pools, state.PoolKey(in.host, in.pool)); at >= 0 {
-		t.survey.Pools = slices.Delete(t.survey.Pools, at, at+1)
-		t.notes = append(t.notes, fmt.Sprintf("the trash in %s can't be used or emptied yet: "+
-			"upgrade all servers, then run this again", t.describePool(in)))
-	}
+	t.spared = append(t.spared, state.HostedDisk{Host: in.host, Pool: in.pool, Disk: state.Disk{Path: file}})
 }
 
 // spareUnreadable spares the files in the old record's trash that have only a damaged label, which may say that they

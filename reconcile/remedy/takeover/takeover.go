@@ -138,7 +138,7 @@ func (t *takeover) commitStart(ctx context.Context, by string) error {
 	if err := commit.One(ctx, t.Record, state.Command{Survey: &survey}); err != nil {
 		return err
 	}
-	if t.Record.State().WorkedIn() >= t.epoch {
+	if t.Record.State().Epoch >= t.epoch {
 		return nil
 	}
 	return commit.One(ctx, t.Record, state.Command{TakeUp: &state.BeginEpoch{Epoch: t.epoch}})

@@ -96,7 +96,7 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 // missed: the volume was moved or restored, or deleted and made anew. The recorded file has then lost its label, unless
 // its host was dead. A label beside the replica's file suggests that too.
 func (t *takeover) replacesRecorded(l *foundLabel, has *state.Volume) bool {
-	if t.st.Level < state.LevelIdentity || l.Volume.Incarnation < has.Incarnation || !t.isDetached(has) {
+	if l.Volume.Incarnation < has.Incarnation || !t.isDetached(has) {
 		return false
 	}
 	return t.hasLostLabel(has) || t.volumes.onReplica[has.UUID] && l.past > wasTrashed && l.Volume.Path != has.Path
@@ -122,7 +122,7 @@ func (t *takeover) isDetached(v *state.Volume) bool {
 
 // isOnNoHost reports whether a recorded instance has no domain, as after a termination that the record has missed.
 func (t *takeover) isOnNoHost(in *state.Instance) bool {
-	return t.st.Level >= state.LevelFailover && t.domains[in.UUID] == nil && t.isFree(in.Address)
+	return t.domains[in.UUID] == nil && t.isFree(in.Address)
 }
 
 // noteLostVolumes adds a note for each recorded volume that has no file, and no successor among those found.

@@ -41,11 +41,6 @@ func asPurge(p *wire.Plan) *wire.Plan {
 
 // confirmPurge asks for the name of the fleet or stack before everything is deleted permanently.
 func (a *applier) confirmPurge(ctx context.Context) error {
-	// Check the level now; the purge itself would only fail after everything is terminated.
-	if level := a.p.Session.Peer.Level; a.p.Session.Local == nil && level < state.LevelContent {
-		return fmt.Errorf("-purge: not every member of the cluster can do that yet (the record is at level %d, "+
-			"this needs level %d): update them first", level, state.LevelContent)
-	}
 	s, err := a.p.Session.WithBackups(wire.BackupFilter{None: true}).Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return err

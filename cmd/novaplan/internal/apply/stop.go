@@ -9,13 +9,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
 // powerSetting has the facts that decide between an edit of the files and a recorded stop.
 type powerSetting struct {
-	isOld         bool // the record's level has no recorded stops
 	followsBranch bool // an edit here would be taken back by the branch
 	reason        string
 }
@@ -27,9 +25,6 @@ func findPowerSetting(ctx context.Context, c *cli.Context, dir string, opts *Opt
 		return powerSetting{}
 	}
 	defer s.Close()
-	if s.Local == nil && s.Peer.Level < state.LevelDrift {
-		return powerSetting{isOld: true}
-	}
 	kept, err := s.Revisions(ctx)
 	if err != nil {
 		return powerSetting{}
@@ -46,18 +41,11 @@ func isOfBranch(head wire.Revision) bool {
 		head.Tip != nil && head.Tip.Source == head.Follows
 }
 
-// actWithoutEdit starts or stops guests by the applied spec. A stop is recorded, if the record allows that.
+// actWithoutEdit starts or stops guests by the applied spec. A stop is recorded.
 func actWithoutEdit(
 	ctx context.Context, c *cli.Context, dir string, opts *Options, command string, setting powerSetting,
 ) error {
-	if setting.isOld && slices.ContainsFunc(opts.Asks, isRecorded) {
-		return &wire.Error{
-			Code:    api.CodeRefused,
-			Message: "-record, -hard and -despite-lock need every server upgraded to this release",
-			Detail:  []string{"Until then, run the command without them, in the folder that has the guest's block."},
-		}
-	}
-	for i := 0; command == "stop" && !setting.isOld && i < len(opts.Asks); i++ {
+	for i := 0; command == "stop" && i < len(opts.Asks); i++ {
 		opts.Asks[i].Record, opts.Asks[i].Reason = true, setting.reason
 	}
 	return Recorded(ctx, c, dir, wire.From{}, opts, command)

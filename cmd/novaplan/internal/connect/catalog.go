@@ -6,7 +6,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/server/api"
@@ -59,24 +58,13 @@ func noServerError() error {
 	}
 }
 
-// fetchCatalog asks the server. If that can't have tenants, it returns an error together with an empty catalog.
+// fetchCatalog asks the server. If the fleet has no hosts yet, it returns an error together with an empty catalog.
 func fetchCatalog(ctx context.Context, server *Target) (*spec.Spec, error) {
 	s, err := openRemote(ctx, server)
 	if err != nil {
 		return nil, err
 	}
 	defer s.Close()
-	if s.Peer.Level < state.LevelStacks {
-		kept, err := s.Revisions(ctx)
-		if err != nil {
-			return nil, err
-		}
-		empty := &spec.Spec{Stack: spec.DefaultStack}
-		if n := len(kept.Revisions); n > 0 {
-			empty.Stack = kept.Revisions[n-1].Stack
-		}
-		return empty, s.CheckStacks()
-	}
 	catalog, err := s.Catalog(ctx)
 	if err != nil {
 		return nil, err
@@ -89,16 +77,4 @@ func fetchCatalog(ctx context.Context, server *Target) (*spec.Spec, error) {
 		}
 	}
 	return api.DecodeSpec(catalog.Spec)
-}
-
-// CheckStacks returns an error if the fleet's servers are too old for stacks.
-func (s *Session) CheckStacks() error {
-	if s.Peer.Level >= state.LevelStacks || s.Local != nil {
-		return nil
-	}
-	return &wire.Error{
-		Code: wire.CodeOldMember, Message: fmt.Sprintf("not every server is new enough for stacks: "+
-			"the record is at level %d, and they need level %d", s.Peer.Level, state.LevelStacks),
-		Detail: []string{"Upgrade all of them; `novaplan operator raft list` shows their versions."},
-	}
 }

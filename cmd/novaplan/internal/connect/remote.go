@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -76,8 +77,27 @@ func openRemote(ctx context.Context, server *Target) (*Session, error) {
 		}
 	}
 	s := &Session{Client: c, Peer: id, Remote: true}
+	if !server.anyLevel {
+		if s, err = s.unlessBelowFloor(wait); err != nil {
+			return nil, err
+		}
+	}
 	server.refreshLogin(s)
 	return s, nil
+}
+
+// unlessBelowFloor returns the session, or closes it if its peer is older than the previous release.
+func (s *Session) unlessBelowFloor(ctx context.Context) (*Session, error) {
+	if (state.State{Level: s.Peer.Level}).CheckFloor() == nil {
+		return s, nil
+	}
+	defer s.Close()
+	if s.Peer.Command != "server" {
+		return nil, &wire.Error{Code: api.CodeOldMember, Message: fmt.Sprintf(
+			"novaplan %s of the older version %s has this record open: end it, and try again", s.Peer.Command, s.Peer.Version)}
+	}
+	list, _ := s.Members(ctx) // A tenant gets none.
+	return nil, api.BelowFloorError(s.Peer.Level, list.Members)
 }
 
 // Explain is like ExplainDialError, and says how to renew a saved login that has stopped working.
@@ -221,7 +241,10 @@ func (s *Session) SealOnServer(ctx context.Context, wanted *spec.Spec) error {
 
 // WithServer calls do with a session with the named server. It fails if no server is named.
 func WithServer(ctx context.Context, c *cli.Context, do func(*Session) error) error {
-	server := Server(c)
+	return withTarget(ctx, Server(c), do)
+}
+
+func withTarget(ctx context.Context, server *Target, do func(*Session) error) error {
 	if server == nil {
 		return &wire.Error{
 			Code: api.CodeInvalid, Message: "which server?",
@@ -256,10 +279,23 @@ func AdviseOnLogins() []string {
 // WithServerOrSocket is like WithServer, but prefers the default socket of a server on this machine to the
 // current login.
 func WithServerOrSocket(ctx context.Context, c *cli.Context, do func(*Session) error) error {
+	return withTarget(ctx, serverOrSocket(c), do)
+}
+
+// WithMembers is WithServerOrSocket for the commands that an upgrade needs, which work with servers of any release.
+func WithMembers(ctx context.Context, c *cli.Context, do func(*Session) error) error {
+	server := serverOrSocket(c)
+	if server != nil {
+		server.anyLevel = true
+	}
+	return withTarget(ctx, server, do)
+}
+
+func serverOrSocket(c *cli.Context) *Target {
 	if ServerOfSpec(c, ".") == nil && HasOwnServer() {
 		c.Addr = ownServerSocket
 	}
-	return WithServer(ctx, c, do)
+	return Server(c)
 }
 
 const ownServerSocket = config.DefaultDataDir + "/sock"

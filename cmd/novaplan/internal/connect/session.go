@@ -77,7 +77,7 @@ func openLocalReader(ctx context.Context, loc Location, ahead *Preload, attempts
 	}
 	for tries := 1; ; tries++ {
 		if s := dialOwner(ctx, loc); s != nil {
-			return s, nil
+			return s.unlessBelowFloor(ctx)
 		}
 		local, err := startReader(ctx, loc, ahead)
 		if err == nil {
@@ -160,7 +160,7 @@ func OpenShared(ctx context.Context, loc Location, opts reconcile.Options) (*Ses
 	}
 	if loc.Server == nil && loc.checkLocalStack() == nil {
 		if s := dialOwner(ctx, loc); s != nil && s.Peer.Command == "watch" {
-			return s, nil
+			return s.unlessBelowFloor(ctx)
 		} else if s != nil {
 			_ = s.Close() // The session was not used.
 		}

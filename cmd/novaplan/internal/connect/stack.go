@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
@@ -20,12 +19,6 @@ const EnvStack = "NOVAPLAN_STACK"
 
 // SelectStack narrows a session to the stack that the command is about.
 func (l Location) SelectStack(ctx context.Context, s *Session) error {
-	if s.Peer.Level < state.LevelStacks && l.cli.NamedStack() == "" {
-		return nil
-	}
-	if err := s.CheckStacks(); err != nil {
-		return err
-	}
 	chosen, err := l.chooseStack(ctx, s)
 	if err != nil {
 		return err

@@ -30,10 +30,11 @@ type Target struct {
 	client.Remote
 	Login *Login // the saved login that the credential is of, or nil
 
-	old     oldLogin // where an earlier version has saved the credential, or nil
-	claimed bool     // only the login's servers say that an address is theirs, so no other credential trusts them
-	refusal error    // why the server must not be contacted, or nil
-	notice  func()   // tells the user about the choice, if that is worth it; may be nil
+	old      oldLogin // where an earlier version has saved the credential, or nil
+	claimed  bool     // only the login's servers say that an address is theirs, so no other credential trusts them
+	anyLevel bool     // the server may be older than the previous release
+	refusal  error    // why the server must not be contacted, or nil
+	notice   func()   // tells the user about the choice, if that is worth it; may be nil
 }
 
 // Open returns a client of the server.

@@ -45,7 +45,7 @@ func (m *memberAPI) Admit(req pki.Request, public *ecdsa.PublicKey) (admission w
 		return admission, err
 	}
 	admission.Certificate, admission.SecretsKey = cert.Raw, key.Text()
-	admission.Settings, admission.NotShared = conf.Shared(), conf.NotShared(m.node.State())
+	admission.Settings, admission.NotShared = conf.Shared(), conf.NotShared()
 	if conf.Renewal.Lifetime != 0 {
 		admission.Lifetime = conf.Renewal.Lifetime.String()
 	}

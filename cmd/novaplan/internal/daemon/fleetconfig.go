@@ -98,7 +98,7 @@ func (s *server) answerPublish(ctx context.Context, question []byte) ([]byte, bo
 	var answer publishAnswer
 	var block state.SetConfigBlock
 	err := json.Unmarshal(question, &block)
-	if k := s.fleet.keeper.Load(); k == nil || !k.HasTried() || s.node.State().Level < state.LevelDrift {
+	if k := s.fleet.keeper.Load(); k == nil || !k.HasTried() {
 		err = errors.New("it has not yet published its own blocks")
 	} else if err == nil {
 		answer.Index, err = s.proposeBlock(ctx, &block)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/internal/loop"
@@ -18,7 +19,8 @@ import (
 const (
 	// before reopening hosts that the previous leader may still hold
 	backendRetryDelay = 100 * time.Millisecond
-	abortTimeout      = time.Minute // for aborted operations to end
+	abortTimeout      = time.Minute      // for aborted operations to end
+	raiseTimeout      = 10 * time.Second // for an election and a few polls of the members
 )
 
 // followLeadership runs a leader's controller whenever this member leads, and a read-only one in between. It returns
@@ -27,6 +29,7 @@ func (s *server) followLeadership(ctx context.Context) error {
 	if err := s.awaitRecord(ctx); err != nil {
 		return err
 	}
+	awaitRaise(ctx, s.node)
 	s.activateFollower()
 	s.serveAPI()
 	taskCtx, stop := context.WithCancel(ctx)
@@ -34,6 +37,9 @@ func (s *server) followLeadership(ctx context.Context) error {
 	defer tasks.Wait()
 	defer stop()
 	tasks.Go(func() { _ = s.tasks.Run(taskCtx, s.memberTasks()...) }) // None is vital, so it ends with taskCtx.
+	if err := s.awaitFloor(ctx); err != nil {
+		return err
+	}
 	for {
 		_, lost, err := s.node.Leadership(ctx)
 		if err != nil {
@@ -75,6 +81,22 @@ func (s *server) awaitRecord(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// awaitRaise gives members that are all new enough the time to raise an older record, so that no request fails for it.
+func awaitRaise(ctx context.Context, node *cluster.Node) {
+	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
+	defer cancel()
+	_ = node.AwaitFloor(ctx) // Otherwise requests are told which members are too old.
+}
+
+// awaitFloor keeps this member from leading on a record that is older than the previous release.
+func (s *server) awaitFloor(ctx context.Context) error {
+	if err := s.node.State().CheckFloor(); err != nil {
+		s.log.Warn("this server starts no controller until all others are upgraded", "why", err)
+		s.notify.send("STATUS=waiting until all members are upgraded")
+	}
+	return s.node.AwaitFloor(ctx)
 }
 
 // activateFollower replaces the active controller with one that only observes. If the hosts cannot be opened, the

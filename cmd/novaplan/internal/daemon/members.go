@@ -51,7 +51,11 @@ func (m *memberAPI) Members(ctx context.Context) ([]wire.Member, error) {
 
 // RemoveMember removes a member permanently.
 func (m *memberAPI) RemoveMember(ctx context.Context, id string) error {
-	return m.node.RemoveMember(ctx, id)
+	if err := m.node.RemoveMember(ctx, id); err != nil {
+		return err
+	}
+	awaitRaise(ctx, m.node) // The end of its certificates is recorded next.
+	return nil
 }
 
 // TransferLeadership makes another member the leader.

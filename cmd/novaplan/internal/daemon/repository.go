@@ -78,14 +78,6 @@ func (s *server) followBranch(ctx context.Context, repo *config.Repository) {
 	folder := newSpecFolder(s.cli, s.conf, log, follower.Folder())
 	folder.Follower = follower
 	s.connectFolder(folder, "repository of "+s.conf.Name, "pushed to "+repo.Name)
-	for changes := s.node.Changes(); s.node.State().Level < state.LevelRealSize; changes = s.node.Changes() {
-		folder.Tracker.Refuse(reload.TooOldToFollow)
-		select {
-		case <-changes:
-		case <-ctx.Done():
-			return
-		}
-	}
 	var fetching sync.WaitGroup
 	defer fetching.Wait()
 	fetching.Go(func() { follower.Run(ctx) })

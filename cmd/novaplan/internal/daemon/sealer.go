@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/loop"
@@ -51,16 +50,14 @@ func (s *sealer) Open(secret spec.Secret) (string, error) {
 // sealSpec returns the spec with its secrets sealed. It does not modify its argument.
 func (s *sealer) sealSpec(plain *spec.Spec) (*spec.Spec, error) {
 	if plain.HasLogins() {
-		level := s.node.State().Level
-		if _, err := s.loadKey(); errors.Is(err, seal.ErrNoKey) || level > 0 && level < state.LevelContent {
+		if _, err := s.loadKey(); errors.Is(err, seal.ErrNoKey) {
 			s.log.Warn(secrets.UnsealedLoginsWarning)
 			plain = seal.CloneSpec(plain)
 			plain.InlineLogins()
 		}
 	}
 	if plain.HasPasswords() {
-		level := s.node.State().Level
-		if _, err := s.loadKey(); errors.Is(err, seal.ErrNoKey) || level > 0 && level < state.LevelDrift {
+		if _, err := s.loadKey(); errors.Is(err, seal.ErrNoKey) {
 			s.log.Warn(secrets.UnsealedPasswordsWarning)
 			plain = seal.CloneSpec(plain)
 			plain.InlinePasswords()

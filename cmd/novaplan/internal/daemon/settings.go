@@ -52,8 +52,6 @@ func (s *settingsSeeder) seed(ctx context.Context) error {
 			s.log.Warn("the record has other settings than the configuration, and goes by its own",
 				"in_force", settingsText(st.Settings), "configured", settingsText(*s.want))
 			return nil
-		case st.Level < s.want.Level():
-			warnOnce("the settings of the configuration wait for all members to know settings")
 		default:
 			err := s.propose(ctx, st.Settings)
 			if err == nil {

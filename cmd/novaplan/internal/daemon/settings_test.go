@@ -35,39 +35,20 @@ func TestSettingsPrecedeRepairs(t *testing.T) {
 	want := &state.Settings{
 		AutoApply: state.ApplyNone, Drift: map[string]state.DriftPolicy{"stopped": state.DriftReport},
 	}
-	for name, c := range map[string]struct {
-		level  uint32        // the record's initial level
-		reject time.Duration // how long the record rejects proposals
-	}{
-		"at once":                       {state.Level, 0},
-		"the record takes nothing":      {state.Level, time.Minute},
-		"a member doesn't know them":    {state.LevelServed - 1, 0},
-		"and then nothing is taken too": {state.LevelServed - 1, time.Hour},
-	} {
+	for name, reject := range map[string]time.Duration{"at once": 0, "the record takes nothing": time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := &unavailableRecord{
-					Memory: cluster.NewMemoryFrom(state.State{Level: c.level}, time.Now),
-					until:  time.Now().Add(c.reject),
+					Memory: cluster.NewMemoryFrom(state.State{Level: state.Level}, time.Now),
+					until:  time.Now().Add(reject),
 				}
 				begun := time.Now()
 				brought := make(chan error, 1)
 				b := settingsSeeder{record: r, want: want, by: "test", log: slog.New(slog.DiscardHandler)}
 				go func() { brought <- b.seed(t.Context()) }()
 				synctest.Wait()
-				if len(brought) > 0 && (c.reject > 0 || c.level < state.LevelServed) {
+				if len(brought) > 0 && reject > 0 {
 					t.Fatal("what wasn't asked for may be done before the settings are there")
-				}
-				if c.level < state.LevelServed {
-					time.Sleep(10 * time.Minute)
-					if len(brought) > 0 || r.tries > 0 {
-						t.Fatal("they were set though a member doesn't know them")
-					}
-					if res, err := r.Memory.Propose(t.Context(),
-						state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}}); err != nil ||
-						res.Refused != nil {
-						t.Fatal(err, res.Refused)
-					}
 				}
 				if err := <-brought; err != nil {
 					t.Fatal(err)
@@ -75,7 +56,7 @@ func TestSettingsPrecedeRepairs(t *testing.T) {
 				if now := r.State().Settings; !now.Same(*want) {
 					t.Errorf("%+v", now)
 				}
-				if took := time.Since(begun); took < c.reject {
+				if took := time.Since(begun); took < reject {
 					t.Errorf("after %v", took)
 				}
 			})

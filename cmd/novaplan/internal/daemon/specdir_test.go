@@ -126,7 +126,7 @@ func TestSpecFolder(t *testing.T) {
 func TestSpecIsOfferedAgainAtAHigherLevel(t *testing.T) {
 	dir := t.TempDir()
 	f := newSpecFolder(&cli.Context{}, &config.Config{SpecDir: dir}, slog.New(slog.DiscardHandler), dir)
-	level, offers := uint32(state.LevelRealSize), 0
+	level, offers := state.Floor, 0
 	f.level, f.offer = func() uint32 { return level }, func(folderOffer) { offers++ }
 	f.Last = &watch.Folder{Dir: dir}
 	f.Accept(&spec.Spec{})
@@ -134,7 +134,7 @@ func TestSpecIsOfferedAgainAtAHigherLevel(t *testing.T) {
 	for _, step := range []struct {
 		level  uint32
 		offers int
-	}{{state.LevelRealSize, 1}, {state.LevelDrift, 2}, {state.LevelDrift, 2}} {
+	}{{state.Floor, 1}, {state.Level, 2}, {state.Level, 2}} {
 		level = step.level
 		if f.reofferIfRaised(); offers != step.offers {
 			t.Errorf("%d offers at level %d, want %d", offers, level, step.offers)

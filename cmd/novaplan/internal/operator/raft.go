@@ -26,7 +26,7 @@ func newListPeers(c *cli.Context) *cobra.Command {
 		Short:   "List the members, with their role and health",
 		Args:    cli.MaxArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
+			return connect.WithMembers(cmd.Context(), c, func(s *connect.Session) error {
 				known, err := s.Members(cmd.Context())
 				if err != nil {
 					err = connect.RetryStale(cmd.Context(), c, err, func(member *connect.Session) error {
@@ -103,7 +103,7 @@ folder.`,
 			if id = cmp.Or(id, strings.Join(args, "")); id == "" {
 				return cli.UsageError(cmd, "delete wants the name of a member; `novaplan operator raft list` has them")
 			}
-			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
+			return connect.WithMembers(cmd.Context(), c, func(s *connect.Session) error {
 				before := listMembers(cmd.Context(), s)
 				revoked, err := client.Revoker{Client: s.Client}.Member(cmd.Context(), id)
 				if err != nil {
@@ -172,7 +172,7 @@ func newTransferLeader(c *cli.Context) *cobra.Command {
 		Example: "  novaplan operator raft transfer-leader -id beta",
 		Args:    cli.MaxArgs(0, "no arguments: the member is -id"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
+			return connect.WithMembers(cmd.Context(), c, func(s *connect.Session) error {
 				before := listMembers(cmd.Context(), s)
 				if err := s.TransferLeadership(cmd.Context(), id); err != nil {
 					return err

@@ -21,13 +21,9 @@ func AdviseOnRestore(st state.State) string {
 	return "\nThis is left to do. `novaplan status` lists it too, until no stack is held.\n" + text
 }
 
-// adviseOnReplacedRecord is AdviseOnRestore for an archive that running servers of a level have taken up. It doesn't
+// adviseOnReplacedRecord is AdviseOnRestore for an archive that running servers have taken up. It doesn't
 // ask them, because they are electing a leader.
-func adviseOnReplacedRecord(archived state.State, level uint32) string {
-	if level < state.LevelDrift {
-		return "These servers are of an earlier release, and enforce the archive's specs at once. " +
-			"Run `novaplan takeover`, and apply every stack's current folder now.\n"
-	}
+func adviseOnReplacedRecord(archived state.State) string {
 	archived.Restoration = &state.Restoration{AsOf: archived.Time, Held: slices.Sorted(maps.Keys(archived.Heads()))}
 	return AdviseOnRestore(archived)
 }

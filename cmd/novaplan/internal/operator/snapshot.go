@@ -27,7 +27,7 @@ the secrets key too, in another place.`,
 		Example: "  novaplan operator snapshot save fleet.snapshot",
 		Args:    cli.OneArg("the file to write"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
+			return connect.WithMembers(cmd.Context(), c, func(s *connect.Session) error {
 				create := archive.Create
 				if force {
 					create = archive.Replace
@@ -87,7 +87,7 @@ repaired in a stack until its current spec is applied. To begin new servers with
 				_, err := fmt.Fprintf(c.Out,
 					"Restored: fleet %s, revision %d, %s. `novaplan plan` shows what differs.\n%s",
 					info.Fleet, info.Revision, render.Count(info.Instances, "instance"),
-					adviseOnReplacedRecord(record, s.Peer.Level))
+					adviseOnReplacedRecord(record))
 				return err
 			})
 		},

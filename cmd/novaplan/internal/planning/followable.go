@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
@@ -171,7 +170,6 @@ func (r *followerReview) reviewVariables(lineage []wire.Revision) {
 		switch {
 		case v.From == "", v.Automatic && r.lacks[filepath.Join(r.Folder.Dir, v.From)] == "":
 		case strings.Contains(given, "\n"+v.Variable+"\t"):
-		case v.From == env && r.Session.Peer.Level < state.LevelDrift: // The record can't tell.
 		default:
 			r.warn(wire.Message{Summary: fmt.Sprintf("the followed branch would lack the value of var.%s, which is "+
 				"from %s", v.Variable, render.WithoutAdvice(v.From))},

@@ -147,12 +147,6 @@ func (p *Proposal) seal(ctx context.Context, purpose secrets.Purpose) error {
 	if err := p.Session.CheckFleet(p.Spec.Fleet); err != nil {
 		return err
 	}
-	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelContent {
-		p.inlineLogins()
-	}
-	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelDrift {
-		p.inlinePasswords()
-	}
 	var err error
 	if p.Session.Remote {
 		err = p.Session.SealOnServer(ctx, p.Spec)
@@ -182,18 +176,7 @@ func (p *Proposal) inlinePasswords() {
 
 // encode puts the spec into the request.
 func (p *Proposal) encode() error {
-	s := p.Spec
-	// An older server would reject unknown fields.
-	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelDefaults {
-		s = s.WithoutWrittenDefaults()
-	}
-	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelRealSize {
-		s = s.WithoutReviewData()
-	}
-	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelContent {
-		s = s.WithoutContent()
-	}
-	encoded, err := api.EncodeSpec(s)
+	encoded, err := api.EncodeSpec(state.Storable(p.Spec, p.Session.Peer.Level))
 	p.Request.Spec = encoded
 	return err
 }
@@ -244,23 +227,13 @@ func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 func (p *Proposal) ApplyRequest(message, commit string) wire.ApplyRequest {
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // crypto/rand never fails.
-	request := wire.ApplyRequest{
+	return wire.ApplyRequest{
 		Spec: p.Request.Spec, From: p.Request.From, Options: p.Request.Options,
 		Base: p.Plan.Base, Digest: p.Plan.Digest, ExternalAnswers: p.Plan.ExternalAnswers,
-		Provenance: p.provenance(),
+		Destinations: p.Plan.Destinations(), Provenance: p.provenance(),
 
 		By: cli.UserAtHost(), Message: message, Commit: commit, Request: hex.EncodeToString(id),
 	}
-	if p.serverKnows(state.LevelRealSize) {
-		request.Destinations = p.Plan.Destinations()
-	}
-	return request
-}
-
-// serverKnows reports whether every server knows the fields that came with a level. A field that only an apply carries
-// needs this check, or an earlier release would refuse the plan after the user has approved it.
-func (p *Proposal) serverKnows(level uint32) bool {
-	return p.Session == nil || p.Session.Local != nil || p.Session.Peer.Level >= level
 }
 
 // GitCommit returns the commit of the spec, for the history.

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/planner/plan"
 )
@@ -88,13 +87,13 @@ func (p *Proposal) Effect() (e specdir.Effect) {
 	return e
 }
 
-// provenance returns what is known about the files, or nil if nothing is or the server is too old for it.
+// provenance returns what is known about the files, or nil.
 func (p *Proposal) provenance() *wire.Provenance {
-	if p.Checkout == nil || !p.serverKnows(state.LevelRealSize) {
+	if p.Checkout == nil {
 		return nil
 	}
 	known := p.Checkout.Provenance
-	if !p.Saved && p.serverKnows(state.LevelDrift) {
+	if !p.Saved {
 		known.Variables = p.Inputs.Given()
 	}
 	if known.Commit == "" && known.Variables == "" {

@@ -17,9 +17,6 @@ import (
 // A problem is one text: a summary line, followed by all the details that are logged. Users who push to a server's
 // folder can query its status, but can seldom read its log.
 
-// TooOldToFollow is the problem of a repository while the record can't keep what reveals a force-push.
-const TooOldToFollow = "a repository is followed only once every server is upgraded, and the record is at level 12"
-
 // maxProblems limits the mistakes listed in a folder's status.
 const maxProblems = 20
 

@@ -9,7 +9,7 @@ import (
 )
 
 func TestFirmwareIsResealedInSmallEntries(t *testing.T) {
-	old, st := seal.NewKey(), state.State{Level: state.LevelRealSize}
+	old, st := seal.NewKey(), state.State{Level: state.Level}
 	for _, uuid := range []string{"a", "b", "c"} {
 		f := &state.Firmware{UUID: uuid}
 		f.Variables.Content, f.TPM.Content = old.Seal(strings.Repeat(uuid, state.MaxFirmwarePart)), old.Seal(uuid)

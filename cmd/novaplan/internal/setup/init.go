@@ -256,7 +256,10 @@ func (f *founding) writeRecord(ctx context.Context, series string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, node.Close()) }()
-	if err := awaitLevel(ctx, node); err != nil {
+	if _, _, err := node.Leadership(ctx); err != nil {
+		return err
+	}
+	if err := node.AwaitFloor(ctx); err != nil {
 		return err
 	}
 	sealed, err := enroll.SealAuthority(f.authority, f.key)
@@ -285,24 +288,4 @@ func (f *founding) writeRecord(ctx context.Context, series string) (err error) {
 	}
 	f.result.Record = node.State()
 	return nil
-}
-
-// awaitLevel waits until the node leads and has raised an older record to the level that has an authority.
-func awaitLevel(ctx context.Context, node *cluster.Node) error {
-	if _, _, err := node.Leadership(ctx); err != nil {
-		return err
-	}
-	for {
-		changes := node.Changes()
-		if node.State().Level >= state.LevelRealSize {
-			return nil
-		}
-		select {
-		case <-changes:
-		case <-node.Down():
-			return node.Err()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
@@ -143,9 +142,6 @@ func (w *watcher) replan(ctx context.Context, cause trigger) {
 func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 	// Seal a copy, because the key may have changed by the next plan.
 	p := &planning.Proposal{Session: w.session, Spec: seal.CloneSpec(w.folder.Tracker.LastGood), Location: w.location}
-	if w.opts.Repository != nil && w.session.Local == nil && !w.hasCurrentLevel(ctx) {
-		return p, errors.New(reload.TooOldToFollow)
-	}
 	p.Checkout, p.Inputs = new(w.folder.Checkout()), w.folder.Inputs
 	plan := func() (err error) {
 		if err = p.PrepareRequest(ctx, secrets.ForApply); err == nil {
@@ -184,16 +180,6 @@ func needsPerson(p *planning.Proposal) bool {
 	undoes := func(c wire.Change) bool { return c.Reason.Code == plan.ReasonFoundChanged }
 	return !p.Request.Options.LeaveHalted &&
 		(slices.ContainsFunc(p.Plan.Warnings, concerns) || slices.ContainsFunc(p.Plan.Changes, undoes))
-}
-
-// hasCurrentLevel reports whether the server's record keeps provenances. If it didn't before, it asks again.
-func (w *watcher) hasCurrentLevel(ctx context.Context) bool {
-	if w.session.Peer.Level < state.LevelRealSize {
-		if peer, err := w.session.Identity(ctx); err == nil {
-			w.session.Peer.Level = peer.Level
-		}
-	}
-	return w.session.Peer.Level >= state.LevelRealSize
 }
 
 // handlePlan shows a plan, and then applies it, applies its safe part, asks for approval or refuses it.

@@ -3,11 +3,10 @@ package convert
 import (
 	"testing"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func TestRouteSettingsAreCheckedAndGated(t *testing.T) {
+func TestRouteSettingsAreChecked(t *testing.T) {
 	for _, c := range []struct {
 		address string
 		tls     spec.NativeTLS
@@ -21,7 +20,7 @@ func TestRouteSettingsAreCheckedAndGated(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := DecodeSpec(sent)
-		if (err == nil) != c.valid || c.valid && state.LevelOf(got, nil) != state.LevelContent {
+		if (err == nil) != c.valid {
 			t.Errorf("%+v: got %+v, %v", c, got, err)
 		}
 	}

@@ -34,7 +34,6 @@ func AsError(err error) *wire.Error {
 	e := &wire.Error{Code: wire.CodeFailed, Message: err.Error()}
 	var refused *state.Refusal
 	var notLeader NotLeaderError
-	var old oldMemberError
 	var blocked blockedError
 	switch {
 	case errors.As(err, &blocked) && blocked.Blocker().Code == plan.CodeQuota:
@@ -51,8 +50,9 @@ func AsError(err error) *wire.Error {
 		e.Code = wire.CodeRefused
 	case errors.As(err, new(planner.NothingLeftError)):
 		e.Code = wire.CodeInvalid
-	case errors.As(err, &old) && old.MemberTooOld():
+	case errors.As(err, new(*state.LevelError)):
 		e.Code = wire.CodeOldMember
+		e.Detail = []string{"Upgrade all servers. `novaplan operator raft list` shows their versions."}
 	case errors.As(err, &notLeader) && notLeader.LeaderKnown():
 		e.Code = wire.CodeUnavailable
 	case errors.As(err, &notLeader):
@@ -139,12 +139,6 @@ func FromHuma(model *huma.ErrorModel, request string) *wire.Problem {
 		}
 	}
 	return wire.ProblemOf(e, model.Status, request)
-}
-
-// oldMemberError is implemented by the errors that the record returns when not every member supports a command.
-type oldMemberError interface {
-	error
-	MemberTooOld() bool
 }
 
 // blockedError is implemented by the error with which a controller refuses a plan that has a blocking error.

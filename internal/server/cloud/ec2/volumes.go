@@ -184,8 +184,7 @@ func (r *request) setVolumes(l *cloud.Launch, flavor *spec.Flavor, image *cloud.
 		case !a.Boot || n.Snapshot != "":
 		case image.HasVolumes():
 			n.Image = image.ID
-		case a.DeleteOnTermination &&
-			(n.GiB == 0 || spec.MiB(n.GiB)<<10 == flavor.Disk && r.State.Level < state.LevelTeams):
+		case a.DeleteOnTermination && n.GiB == 0:
 			continue
 		default:
 			n.Image, n.Pool = image.ID, flavor.ExtraSpecs[cloud.PoolKey]

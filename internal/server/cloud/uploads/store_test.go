@@ -28,7 +28,7 @@ func (r *record) refer(index uint64, digests ...string) {
 	for _, digest := range digests {
 		s.Images = append(s.Images, spec.Image{Address: "a/image.x", Location: spec.UploadPrefix + digest})
 	}
-	r.now.Store(&state.State{Index: index, Level: state.LevelClients, Desired: state.NewDesired(&s)})
+	r.now.Store(&state.State{Index: index, Level: state.Level, Desired: state.NewDesired(&s)})
 }
 
 // threeStores returns the stores of three members with a quota of 100 bytes. Only the listed ones have free space.

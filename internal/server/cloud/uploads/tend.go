@@ -59,7 +59,7 @@ func wanted(st state.State) map[string]bool {
 // inForce is wanted without the local images that only disks still come from.
 func inForce(st state.State) map[string]bool {
 	all := map[string]bool{}
-	if st.Desired == nil || st.Level < state.LevelClients {
+	if st.Desired == nil {
 		return all
 	}
 	files := st.NeededFiles()
@@ -152,7 +152,7 @@ func (s *Store) sweep() {
 	defer s.files.Unlock()
 	entries, _ := os.ReadDir(s.Dir) // none before the first file
 	st := s.Record.State()
-	if len(entries) == 0 || st.Index < s.floor || st.Desired == nil || st.Level < state.LevelClients {
+	if len(entries) == 0 || st.Index < s.floor || st.Desired == nil {
 		return
 	}
 	keep, applied := wanted(st), inForce(st)

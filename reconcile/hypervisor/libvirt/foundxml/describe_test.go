@@ -129,7 +129,7 @@ func TestDisks(t *testing.T) {
 		"vdd raw[] false",
 	}
 	if !slices.Equal(got, want) || prevented(found) != "snapshot" || !found.Obstacles[0].NetworkDisk ||
-		found.Obstacles[0].Why != "vdd is served by iscsi" { // Below LevelFailover, State.WriterRisk reads these words.
+		found.Obstacles[0].Why != "vdd is served by iscsi" {
 		t.Errorf("got %q and %v", got, found.Obstacles)
 	}
 }

@@ -49,7 +49,6 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 	case "block": // Package portability judges these, and RBD images.
 	case "network":
 		if !isRemovable(e) && source.Attr("protocol") != "rbd" {
-			// A record below state.LevelFailover has only these words to tell such a disk by.
 			*o = append(*o, hypervisor.Obstacle{
 				Prevents: hypervisor.CanSnapshot, NetworkDisk: true,
 				Why: target + " is served by " + source.Attr("protocol"), Cure: "take snapshots on that storage",

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 )
 
@@ -106,10 +105,8 @@ func TestProgramsAndSecretFilesStayLocal(t *testing.T) {
 	if got := c.FleetBlocks()["notify.page"].Text; got != CommandText {
 		t.Errorf("a command travels as %q", got)
 	}
-	for level, want := range map[uint32][]string{12: {"archive", "notify.page"}, 13: {"notify.page"}} {
-		if got := c.NotShared(state.State{Level: level}); !slices.Equal(got, want) {
-			t.Errorf("at level %d a new member lacks %q", level, got)
-		}
+	if got := c.NotShared(); !slices.Equal(got, []string{"notify.page"}) {
+		t.Errorf("a new member lacks %q", got)
 	}
 	named := fmt.Sprintf("notify \"a\" {\nwebhook { url_file = %q }\n}\n", fileWith(t, "https://example.org"))
 	for _, text := range []string{text, named} {

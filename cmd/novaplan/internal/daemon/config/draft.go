@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/hcl/v2/hclwrite"
 	"github.com/zclconf/go-cty/cty"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
@@ -44,12 +43,12 @@ func (c *Config) Shared() map[string]string {
 
 // NotShared returns the names of the settings that a new member may need too, and gets neither from Shared nor from a
 // record.
-func (c *Config) NotShared(st state.State) (names []string) {
+func (c *Config) NotShared() (names []string) {
 	if c.SpecDir != "" {
 		names = append(names, "spec_dir")
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.portable)) {
-		if st.Level < state.LevelDrift || c.portable[name].runsProgram() {
+		if c.portable[name].runsProgram() {
 			names = append(names, name)
 		}
 	}

@@ -8,13 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/archive"
 )
 
 func TestNoMemberDeletesArchivesThatItKeptBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, state.LevelDrift)
+		f := newFleet(t)
 		f.start("alpha", `archive { dir = "/a" }`, f.key)
 		expect := func(m *member, dir string, keep, days int, spared int64) {
 			t.Helper()
@@ -71,7 +70,7 @@ func (m *member) expectKeys(keys, problem string) {
 func TestKeysOfALostFileStopCounting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lost = "can't read its allowed_signers"
-		f, file, copied := newFleet(t, state.LevelDrift), newSigners(t), newSigners(t)
+		f, file, copied := newFleet(t), newSigners(t), newSigners(t)
 		alpha, beta := f.start("alpha", file.block(), f.key), f.start("beta", copied.block(), f.key)
 		gamma := f.start("gamma", "", f.key)
 		copied.set(t, "", time.Minute)
@@ -90,7 +89,7 @@ func TestKeysOfALostFileStopCounting(t *testing.T) {
 
 func TestNewSignersBringNoOldBlockBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, file := newFleet(t, state.LevelDrift), newSigners(t)
+		f, file := newFleet(t), newSigners(t)
 		alpha, beta := f.start("alpha", file.block(), f.key), f.start("beta", "", f.key)
 		beta.reload(follows("two"))
 		file.set(t, "bob", time.Minute)

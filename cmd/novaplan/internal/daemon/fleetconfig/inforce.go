@@ -72,7 +72,7 @@ func (k *Keeper) resolve(own map[string]config.Block, isAlone bool) {
 	st, next, parsed := k.Cluster.State(), &InForce{replaced: make(chan struct{})}, map[string]parsedBlock{}
 	for _, name := range names(own, st) {
 		s, b := k.standingOf(name, own[name].Text, st, isAlone)
-		if st.Level < state.LevelDrift || s.decide() != leave {
+		if s.decide() != leave {
 			s.record = s.file // The member goes by its edit before the others can.
 		} else if s.hasLostSigners && config.EqualButForSigners(s.file, s.record) {
 			s.record = s.file // It accepts no commit.

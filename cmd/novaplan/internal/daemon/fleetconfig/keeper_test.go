@@ -32,8 +32,8 @@ type fleet struct {
 	isBehind atomic.Bool
 }
 
-func newFleet(t *testing.T, level uint32) *fleet {
-	f := &fleet{Memory: cluster.NewMemoryFrom(state.State{Level: level}, time.Now), t: t, key: seal.NewKey()}
+func newFleet(t *testing.T) *fleet {
+	f := &fleet{Memory: cluster.NewMemoryFrom(state.State{Level: state.Level}, time.Now), t: t, key: seal.NewKey()}
 	t.Cleanup(func() { _ = f.Close() })
 	return f
 }
@@ -122,7 +122,7 @@ func follows(branch string) string {
 
 func TestEditsHoldForAllAndOldFilesDont(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, state.LevelDrift)
+		f := newFleet(t)
 		alpha, beta := f.start("alpha", follows("one"), f.key), f.start("beta", "", f.key)
 		var followed []string
 		go Follow(t.Context(), beta.Keeper, func(f *InForce) *config.Repository { return f.Repository },
@@ -149,9 +149,9 @@ func TestEditsHoldForAllAndOldFilesDont(t *testing.T) {
 // A member that restarts has the record only up to the commit index that it stored last.
 func TestBlockIsNotTakenForRemovedBeforeTheMemberCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := newFleet(t, state.LevelDrift).start("alpha", follows("one"), seal.NewKey())
+		alpha := newFleet(t).start("alpha", follows("one"), seal.NewKey())
 		alpha.expect("one", "")
-		earlier := newFleet(t, state.LevelDrift)
+		earlier := newFleet(t)
 		earlier.isBehind.Store(true)
 		alpha.f = earlier
 		alpha.restart(follows("one"))
@@ -163,32 +163,9 @@ func TestBlockIsNotTakenForRemovedBeforeTheMemberCatchesUp(t *testing.T) {
 	})
 }
 
-func TestEachGoesByItsFileUntilTheUpgrade(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, state.LevelRealSize)
-		alpha := f.start("alpha", follows("one")+`archive { dir = "/a" }`, f.key)
-		betas := follows("two") + `archive { dir = "/b" }`
-		beta := f.start("beta", betas, f.key)
-		beta.expect("two", "")
-		beta.stop()
-		raise := state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelDrift}}
-		if err := f.propose(t.Context(), raise); err != nil {
-			t.Fatal(err)
-		}
-		alpha.expect("one", "")
-		for range 2 {
-			beta.restart(betas)
-			beta.expect("one", "another block repository")
-		}
-		if dir := beta.InForce().Archive.Dir; dir != "/b" {
-			t.Errorf("beta saves archives in %q", dir)
-		}
-	})
-}
-
 func TestEditIsPublishedOnceTheLeaderAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, state.LevelDrift)
+		f := newFleet(t)
 		alpha, beta := f.start("alpha", follows("one"), f.key), f.start("beta", "", f.key)
 		f.isMuted.Store(true)
 		alpha.reload(follows("two"))
@@ -204,7 +181,7 @@ func TestEditIsPublishedOnceTheLeaderAnswers(t *testing.T) {
 
 func TestMemberWithAnotherKeyFollowsNoOtherBranch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, state.LevelDrift)
+		f := newFleet(t)
 		signed := "repository {\nurl = \"/fleet.git\"\ngpg_home = \"/\"\n}\n"
 		f.start("alpha", signed, f.key)
 		f.start("beta", signed, seal.NewKey()).expect("main", "goes by its own file")
@@ -215,7 +192,7 @@ func TestMemberWithAnotherKeyFollowsNoOtherBranch(t *testing.T) {
 func TestCommandRunsOnlyWhereTheFileNamesIt(t *testing.T) {
 	program, _ := os.Executable()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, state.LevelDrift)
+		f := newFleet(t)
 		block := func(arg string) string {
 			return fmt.Sprintf("notify \"page\" {\ncommand {\nprogram = %q\nargs = [%q]\n}\n}\n", program, arg)
 		}
@@ -235,7 +212,7 @@ func TestCommandRunsOnlyWhereTheFileNamesIt(t *testing.T) {
 
 func TestRotationOfTheKeyIsNoEdit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, state.LevelDrift)
+		f := newFleet(t)
 		alpha, beta := f.start("alpha", follows("one"), f.key), f.start("beta", "", f.key)
 		beta.reload(follows("two"))
 		install := func(key *seal.Key) {

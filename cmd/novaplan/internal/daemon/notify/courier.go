@@ -41,7 +41,6 @@ type courier struct {
 
 	leaderless     condition // a time without a leader whose end is yet to be told; since is zero if there is none
 	toldLeaderless bool      // its beginning was told
-	toldLevel      bool
 }
 
 func (s *Service) newCourier(name string) *courier {
@@ -80,11 +79,6 @@ func (c *courier) tell(ctx context.Context) {
 	case term == 0 || st.Level == 0:
 		c.handOver(ctx, st)
 		c.verdict = nil // The leader finds out for itself.
-	case st.Level < state.LevelTeams:
-		if !c.toldLevel {
-			c.Log.Warn("notifications begin once all members are upgraded", "notify", c.Name)
-		}
-		c.toldLevel = true
 	case c.uncommitted != nil:
 		c.commit(ctx, c.uncommitted)
 	case !known:

@@ -81,9 +81,6 @@ func (r *Recorder) take() []string {
 // flush writes the uses that were not recorded recently. After a failure they are kept for the next call.
 func (r *Recorder) flush(ctx context.Context) {
 	st := r.record.State()
-	if st.Level < state.LevelContent {
-		return
-	}
 	recent := func(at time.Time) bool { return time.Since(at).Abs() < Resolution }
 	maps.DeleteFunc(r.written, func(_ string, at time.Time) bool { return !recent(at) })
 	ids := slices.DeleteFunc(r.take(), func(id string) bool {

@@ -151,7 +151,7 @@ func checkDeviceTag(r *rest.Request, tag string, since int) error {
 	if tag == "" {
 		return nil
 	}
-	return cmp.Or(requireVersion(r, "tag", since, true), checkTags([]string{tag}), r.View.RequireDeviceTags())
+	return cmp.Or(requireVersion(r, "tag", since, true), checkTags([]string{tag}))
 }
 
 // attachment translates a device that is a volume.
