@@ -82,7 +82,7 @@ func (m *machine) approve(s *spec.Spec, ops ...Operation) {
 
 func (m *machine) approval(s *spec.Spec, ops ...Operation) Command {
 	m.t.Helper()
-	a := &Approve{Stack: "default", Base: m.st.Revision, Operations: ops, Request: "r"}
+	a := &Approve{Stack: "default", Base: m.st.Revision, Operations: ops}
 	if s != nil {
 		rev, chunks, err := EncodeSpec(s)
 		if err != nil {
@@ -94,7 +94,7 @@ func (m *machine) approval(s *spec.Spec, ops ...Operation) Command {
 		a.Manifest = rev
 		a.Base = m.st.Head(s.TenantName())
 		if s.Tenant {
-			a.Stack, a.Tenant, a.Request = s.Stack, true, ""
+			a.Stack, a.Tenant = s.Stack, true
 		}
 	}
 	return Command{Approve: a}

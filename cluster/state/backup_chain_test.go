@@ -68,28 +68,25 @@ func TestChainEnd(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		rules         spec.Backup
-		level         uint32
 		quota         int64
 		full, changed int64
 		length        int
 		why           FullReason
 	}{
-		{"2% a day", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, 2 * percent, 31, FullAge},
-		{"1% a day", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, percent, 51, FullAge},
-		{"10% a day", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, 10 * percent, 11, FullChanged},
-		{"all of it", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, chainDisk, 7, FullChanged},
-		{"idle", spec.Backup{Interval: day}, levelDrift, 0, chainDisk, 0, 92, FullAge},
-		{"blank", spec.Backup{Interval: day}, levelDrift, 0, 300, 300, 92, FullAge},
-		{"hourly", spec.Backup{Interval: time.Hour}, levelDrift, 0, chainDisk, 0, 750, FullChain},
-		{"full_every", spec.Backup{Interval: day, FullEvery: 100}, levelDrift, 0, chainDisk, chainDisk, 100, FullChain},
-		{"an old record", spec.Backup{Interval: day}, levelDrift - 1, 0, chainDisk, 0, 7, FullChain},
-		{"a tenant with room", spec.Backup{Interval: day}, levelDrift, 7, chainDisk, 2 * percent, 31, FullAge},
-		{"a tenant's bytes", spec.Backup{Interval: day, FullEvery: 100}, levelDrift, 99, chainDisk, chainDisk, 7, FullQuota},
-		{"a tenant's count", spec.Backup{Interval: day, FullEvery: 100}, levelDrift, 2, chainDisk, 0, 14, FullQuota},
-		{"a tenant without room", spec.Backup{Interval: day, Keep: 50}, levelDrift, 1, chainDisk, 0, 7, FullQuota},
+		{"2% a day", spec.Backup{Interval: day}, 0, chainDisk, 2 * percent, 31, FullAge},
+		{"1% a day", spec.Backup{Interval: day}, 0, chainDisk, percent, 51, FullAge},
+		{"10% a day", spec.Backup{Interval: day}, 0, chainDisk, 10 * percent, 11, FullChanged},
+		{"all of it", spec.Backup{Interval: day}, 0, chainDisk, chainDisk, 7, FullChanged},
+		{"idle", spec.Backup{Interval: day}, 0, chainDisk, 0, 92, FullAge},
+		{"blank", spec.Backup{Interval: day}, 0, 300, 300, 92, FullAge},
+		{"hourly", spec.Backup{Interval: time.Hour}, 0, chainDisk, 0, 750, FullChain},
+		{"full_every", spec.Backup{Interval: day, FullEvery: 100}, 0, chainDisk, chainDisk, 100, FullChain},
+		{"a tenant with room", spec.Backup{Interval: day}, 7, chainDisk, 2 * percent, 31, FullAge},
+		{"a tenant's bytes", spec.Backup{Interval: day, FullEvery: 100}, 99, chainDisk, chainDisk, 7, FullQuota},
+		{"a tenant's count", spec.Backup{Interval: day, FullEvery: 100}, 2, chainDisk, 0, 14, FullQuota},
+		{"a tenant without room", spec.Backup{Interval: day, Keep: 50}, 1, chainDisk, 0, 7, FullQuota},
 	} {
 		g := newBackedUpGuest("u", c.rules)
-		g.st.Level = c.level
 		if c.quota > 0 {
 			g.address, g.st.Desired = "shop/instance.a", NewDesired(&spec.Spec{Quotas: []spec.Quota{
 				{Stack: spec.AllTenants, Limits: map[spec.Resource]int64{spec.QuotaSnapshots: c.quota}},

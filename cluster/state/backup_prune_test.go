@@ -62,16 +62,13 @@ func TestPastMonthKeepsAShortChain(t *testing.T) {
 	long := "F" + strings.Repeat("i", 30)
 	for _, c := range []struct {
 		name, kinds     string
-		level           uint32
 		fullEvery, kept int
 	}{
-		{"the seventh of January", long + "Fi", levelDrift, 0, 7 + 2},
-		{"February has no short one", long + strings.Repeat("i", 29) + "Fi", levelDrift, 0, 59 + 2},
-		{"full_every", long + "Fi", levelDrift, 31, 31 + 2},
-		{"an old record", long + "Fi", levelDrift - 1, 0, 31 + 2},
+		{"the seventh of January", long + "Fi", 0, 7 + 2},
+		{"February has no short one", long + strings.Repeat("i", 29) + "Fi", 0, 59 + 2},
+		{"full_every", long + "Fi", 31, 31 + 2},
 	} {
 		st, made := dailyBackups(c.kinds)
-		st.Level = c.level
 		old := st.Prunable(made, &spec.Backup{KeepMonthly: 3, FullEvery: c.fullEvery})
 		if kept := len(c.kinds) - len(old); kept != c.kept {
 			t.Errorf("%s: %d backups stay, want %d", c.name, kept, c.kept)

@@ -14,7 +14,6 @@ import (
 func (st *State) advance(e Entry) {
 	st.Index, st.Term = e.Index, e.Term
 	at := e.At.UTC().Round(0)
-	back := !st.Time.IsZero() && at.Before(st.Time.Add(-MaxClockJump))
 	turned := st.IsAheadOf(at)
 	forth := false
 	if !turned {
@@ -27,7 +26,7 @@ func (st *State) advance(e Entry) {
 	case at.After(st.Time):
 		st.Time = at
 	}
-	if !(e.ClockStepped || back || forth) || st.ClockJump.Equal(st.Time) {
+	if !(e.ClockStepped || turned || forth) || st.ClockJump.Equal(st.Time) {
 		return
 	}
 	st.ClockJump = st.Time

@@ -125,7 +125,7 @@ var golden = map[string]func(*testing.T) *machine{
 	"level15-guests.log": exerciseSplitRestart,
 }
 
-// TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated
+// TestGoldenLog replays logs with the digests that releases gave them: I4. Their digests must never change; new behaviour is gated
 // by a level and gets a log of its own. level4-fleet.log is the record of a simulated fleet that was created, resized,
 // rebuilt, drained, shelved, rescued and renamed with the commands of that release.
 func TestGoldenLog(t *testing.T) {

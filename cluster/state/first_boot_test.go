@@ -78,6 +78,5 @@ func TestRestoreFromBeforeARebuildForgetsTheFirstBoot(t *testing.T) {
 // newApproval returns an approval that is not taken for the repetition of an earlier one.
 func (m *machine) newApproval(s *spec.Spec, ops ...Operation) Command {
 	c := m.approval(s, ops...)
-	c.Approve.Request = ""
 	return c
 }

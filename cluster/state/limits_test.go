@@ -186,15 +186,16 @@ func TestClock(t *testing.T) {
 	if !m.st.Time.Equal(begin) || !m.st.ClockJump.IsZero() {
 		t.Errorf("a clock 5 minutes behind: %s, jump %s", m.st.Time, m.st.ClockJump)
 	}
+	steady := m.st
 	m.now = begin.Add(-time.Hour)
 	m.must(Command{Cancel: &Cancel{}})
 	m.must(Command{Cancel: &Cancel{}})
-	if !m.st.Time.Equal(begin) || !m.st.ClockJump.Equal(begin) || m.st.History.Len() != 2 {
+	if !m.st.Time.Equal(m.now) || !m.st.ClockJump.Equal(m.now) || m.st.History.Len() != 2 {
 		t.Errorf("a clock an hour behind: %s, jump %s, %d events", m.st.Time, m.st.ClockJump, m.st.History.Len())
 	}
 	idle := begin.Add(72 * time.Hour)
-	st, _ := Apply(m.st, Entry{Index: 9, Term: 1, At: idle, Command: Command{Cancel: &Cancel{}}})
-	if !st.Time.Equal(idle) || !st.ClockJump.Equal(begin) {
+	st, _ := Apply(steady, Entry{Index: 9, Term: 1, At: idle, Command: Command{Cancel: &Cancel{}}})
+	if !st.Time.Equal(idle) || !st.ClockJump.IsZero() {
 		t.Error("being idle was taken for a jump")
 	}
 	st, _ = Apply(st, Entry{

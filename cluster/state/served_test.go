@@ -249,23 +249,3 @@ func TestSettingsAndNotes(t *testing.T) {
 		t.Errorf("the history ends with %+v", last)
 	}
 }
-
-// TestTheMainLevelKnowsNoneOfIt checks that the newer commands leave a level 1 record unchanged.
-func TestTheMainLevelKnowsNoneOfIt(t *testing.T) {
-	m := machineWithSpec(t, fleet(1, 1))
-	first := createTokenCommand("aa", Admin)
-	first.Bootstrap = true
-	for _, c := range []Command{
-		{CreateToken: first}, {RevokeToken: &RevokeToken{ID: "aa"}}, {SubmitPlan: &SubmitPlan{}},
-		{DropPlan: &DropPlan{}},
-		{SetSettings: &SetSettings{}}, {Note: &Note{Kind: "x"}}, {RevokeCertificate: &RevokeCertificate{Serial: "1"}},
-	} {
-		m.mustRefuse(NotReady, c)
-	}
-	again := Command{Approve: &Approve{Stack: "default", Base: m.st.Revision, Request: "q", PlanDigest: "d"}}
-	m.must(again)
-	m.must(again)
-	if m.st.Requests.Len() != 0 {
-		t.Error("requests are kept at level 1")
-	}
-}

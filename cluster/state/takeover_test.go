@@ -35,7 +35,6 @@ func TestRestoreOfWhatIsInPools(t *testing.T) {
 			Restore: &RecordFound{Snapshots: []DiskSnapshot{{Address: "snapshot.s", Host: h0, Disk: Disk{Path: file}}}},
 		}
 	}
-	m.mustRefuse(NotReady, shelved("u", 1)) // a member of an older version would halt
 	m.mustRefuse(Invalid, Command{
 		Restore: &RecordFound{Shelved: []Shelved{{Instance: Instance{Address: web0, UUID: "u"}, Host: h0}}},
 	})

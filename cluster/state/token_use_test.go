@@ -18,7 +18,7 @@ func TestTokensAreIdleOnlySinceUsesAreRecorded(t *testing.T) {
 	use := Command{UseTokens: &UseTokens{IDs: []string{"forgotten", "aa"}}}
 	m.mustRefuse(NotReady, use)
 	m.mustRefuse(NotReady, Command{SetSettings: &SetSettings{Settings: Settings{TokenLifetime: time.Hour}}})
-	idleSince(time.Time{})
+	m.now = m.now.Add(time.Hour)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelContent}})
 	idleSince(m.st.Time)
 	events := m.st.LastEvent
