@@ -116,7 +116,7 @@ type MemberInfo struct {
 	WasStopped   bool          // its last word was Node.AnnounceStop
 }
 
-// CertificateInfo is what a member tells of its certificate. It is zero without TLS, and older members tell only a part.
+// CertificateInfo is what a member tells of its certificate. It is zero without TLS.
 type CertificateInfo struct {
 	CertificateEnds  time.Time `json:"certificate_ends,omitzero"`
 	AuthorityEnds    time.Time `json:"authority_ends,omitzero"`

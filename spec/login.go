@@ -59,7 +59,7 @@ func (s *Spec) HasLogins() bool {
 	return slices.ContainsFunc(s.Files(), func(i Image) bool { return !i.SecretURL.IsZero() })
 }
 
-// InlineLogins moves unsealed logins back into Location, where controllers of older versions expect them.
+// InlineLogins moves unsealed logins back into Location, for a server without a secrets key.
 func (s *Spec) InlineLogins() {
 	inline := func(i *Image) bool {
 		url, plain := i.SecretURL.Plain()

@@ -54,7 +54,7 @@ func (s *Spec) HasPasswords() bool {
 	return slices.ContainsFunc(s.Instances, func(i Instance) bool { return !i.AdminPass.IsZero() })
 }
 
-// InlinePasswords moves unsealed passwords back into Metadata, where controllers of older versions expect them.
+// InlinePasswords moves unsealed passwords back into Metadata, for a server without a secrets key.
 func (s *Spec) InlinePasswords() {
 	s.Instances = copyOnEdit(s.Instances, func(i *Instance) bool {
 		password, plain := i.AdminPass.Plain()

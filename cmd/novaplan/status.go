@@ -147,7 +147,7 @@ func (x *statusCommand) fetch(ctx context.Context, dir string) (*wire.Status, er
 		return s, err
 	}
 	measured, err := p.Session.Usage(ctx)
-	if err != nil { // An older server has none.
+	if err != nil {
 		x.c.Warnf("the usage of guests is left out: %v", err)
 		return s, ctx.Err()
 	}

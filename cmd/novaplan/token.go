@@ -78,14 +78,7 @@ must give -name and -role.`,
 			}
 			req.Seconds = int64(expires / time.Second)
 			return connect.WithServer(cmd.Context(), c, func(s *connect.Session) error {
-				if cmd.Flags().Changed("expires") && expires == 0 {
-					settings, err := s.Settings(cmd.Context())
-					if err != nil {
-						return err
-					}
-					// An older server has no default lifetime, and would reject the field.
-					req.Never = settings.TokenSeconds != nil
-				}
+				req.Never = cmd.Flags().Changed("expires") && expires == 0
 				t, err := s.CreateToken(cmd.Context(), req)
 				if err != nil {
 					return err

@@ -40,7 +40,7 @@ type reachQuestion struct {
 	Reach []target `json:"reach"`
 }
 
-// reachAnswer has a finding for each target. An older member's answer has none.
+// reachAnswer has a finding for each target.
 type reachAnswer struct {
 	Findings []finding `json:"findings"`
 }

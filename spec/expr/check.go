@@ -85,7 +85,7 @@ func (c *compiler) outcome(n *spec.ExprNode) operand {
 	return operand{typ: t, code: func(r *run) (any, error) { return r.outcome.Instances(block, n.Key) }}
 }
 
-// checkFunctions can be applied in checks only. Older members would not know them in a filter.
+// checkFunctions can be applied in checks only.
 var checkFunctions = map[string]function{
 	"distinct": {params: []kind{kindList}, result: likeFirst, apply: distinct},
 	"toset":    {params: []kind{kindList}, result: likeFirst, apply: distinct},

@@ -67,7 +67,7 @@ func (c *Client) Backups(ctx context.Context, address string) (*wire.Backups, er
 }
 
 // WithBackups returns a client whose Status and Instance need only the backups that a filter selects. They may get
-// more, as from a server of an earlier release. It shares its connections with c.
+// more. It shares its connections with c.
 func (c *Client) WithBackups(f wire.BackupFilter) *Client {
 	if len(f.String()) > wire.MaxBackupsHeader {
 		f.Of = nil

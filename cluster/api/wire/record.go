@@ -18,7 +18,7 @@ type HistoryEvent struct {
 }
 
 // RoutineHeader, with the value FewRoutine, asks that routine events leave room for the others within the limit of a
-// request for the history. Earlier releases ignore it.
+// request for the history.
 const (
 	RoutineHeader = "Novaplan-Routine"
 	FewRoutine    = "few"
@@ -260,7 +260,7 @@ type Member struct {
 	Level       uint32 `json:"level,omitempty"`
 	// Keys names the keys with which the member opens secrets, as novaplan server key show does.
 	Keys []string `json:"keys,omitempty" doc:"names of its keys of secrets, the one that it seals with first"`
-	// Lacks is empty too if that is unknown, as for a member of an older release.
+	// Lacks is empty too if that is unknown.
 	Lacks []string `json:"lacks,omitempty" doc:"why it could not lead as well as the others"`
 }
 

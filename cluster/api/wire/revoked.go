@@ -1,6 +1,6 @@
 package wire
 
-// Revoked says what has become of the credentials that stem from a revoked one. Older servers send neither list.
+// Revoked says what has become of the credentials that stem from a revoked one.
 type Revoked struct {
 	Ended     []Credential `json:"ended" doc:"what was revoked with it; sessions and its own access keys always end"`
 	Remaining []Credential `json:"remaining" doc:"what stems from it, directly or not, and is still valid"`

@@ -37,7 +37,7 @@ func (h *Handler) setSettings(ctx context.Context, req *in[wire.SetSettings]) (*
 		if was == nil && (fillOmittedSettings(&next, now) || next.TokenSeconds == nil) {
 			was = &now
 		}
-		if next.TokenSeconds == nil { // an older client that doesn't know this setting must not reset it
+		if next.TokenSeconds == nil { // A request that leaves it out doesn't reset it.
 			next.TokenSeconds, was.TokenSeconds = now.TokenSeconds, now.TokenSeconds
 		}
 		err := h.replaceSettings(ctx, next, was, now)

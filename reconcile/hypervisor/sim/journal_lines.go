@@ -6,8 +6,8 @@ import (
 	"path"
 )
 
-// smallWorld is the number of hosts and domains up to which a snapshot is written as JSON lines, which people, scripts
-// and older versions can read. At that size a checkpoint saves no noticeable time.
+// smallWorld is the number of hosts and domains up to which a snapshot is written as JSON lines, which people and
+// scripts can read. At that size a checkpoint saves no noticeable time.
 const smallWorld = 200
 
 func (w *World) isSmall() bool {

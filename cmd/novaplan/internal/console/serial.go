@@ -27,7 +27,7 @@ func PrintOutput(
 	defer stop()
 	defer context.AfterFunc(listening, func() { port.Close() })()
 	written, err := copyOutput(escape.Raw(c.Out), port)
-	// Whatever follows our own Close is its effect, even a failure that an older server reports.
+	// Whatever follows our own Close is its effect.
 	if err != nil && listening.Err() == nil {
 		return fmt.Errorf("console: %w", err)
 	}

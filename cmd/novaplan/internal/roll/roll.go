@@ -86,8 +86,8 @@ func Run(ctx context.Context, c *cli.Context, opts *Options) (err error) {
 // presenceInterval is how often the controller hears that the command still runs, also while it waits for a person.
 const presenceInterval = 10 * time.Second
 
-// showPresence keeps the roll from counting as interrupted until leave is called. Errors are ignored: an older server
-// refuses the reports, and a lost one only makes a wrong item appear, or a right one late.
+// showPresence keeps the roll from counting as interrupted until leave is called. Errors are ignored: a lost report
+// only makes a wrong item appear, or a right one late.
 func (d *driver) showPresence(ctx context.Context) (leave func()) {
 	report := func(ctx context.Context, state string) {
 		ctx, cancel := context.WithTimeout(ctx, presenceInterval/2)

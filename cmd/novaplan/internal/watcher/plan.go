@@ -154,7 +154,7 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 		images.NewIdentifier(w.c).FetchUnknown(ctx, p.Spec, w.folder.Tracker.LastGood.Images, p.Plan) {
 		err = plan()
 	}
-	if err == nil && needsPerson(p) { // An older server wouldn't know the option, so it is sent only if it matters.
+	if err == nil && needsPerson(p) {
 		p.Request.Options.LeaveHalted = true
 		p.Plan, err = p.ComputePlan(ctx)
 	}

@@ -47,7 +47,7 @@ func List(s *wire.Status, f *Filter, tenant string) []Guest {
 		}
 		g := Guest{Alias: aliases[in.Address], IPs: addressesOf(&in, f.Networks), Labels: maps.Clone(in.Metadata)}
 		g.IP, g.domain = cmp.Or(g.IPs...), domains[stack]
-		delete(g.Labels, spec.AdminPassKey) // An older server sends the password itself.
+		delete(g.Labels, spec.AdminPassKey) // No inventory shows even that it has one.
 		g.Facts = map[string]string{
 			"name": in.Name, "address": string(a), "uuid": in.UUID, "stack": stack, "module": string(a.Module()),
 			"block": string(a.Block()), "host": in.HostName, "zone": zones[in.Host], "state": in.State,

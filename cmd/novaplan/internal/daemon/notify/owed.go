@@ -11,8 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 )
 
-// Besides the keys of conditions, state.Receiver.Open has entries that begin with a mark. An older member takes them
-// for kinds that nobody wants, and drops them in silence.
+// Besides the keys of conditions, state.Receiver.Open has entries that begin with a mark.
 const (
 	urgentMark = "!" // before the key of a condition that was told as urgent
 	owedMark   = "?" // before the text, a newline and the key of an urgent condition that is yet to be told
