@@ -2,10 +2,14 @@ package libvirt
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"testing"
 
+	golibvirt "github.com/digitalocean/go-libvirt"
+
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -33,6 +37,32 @@ func TestEqualUSBDevicesAreCounted(t *testing.T) {
 	}
 	if got := all[0]; got.Bus != 1 || got.Number != 7 {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestStartNeedsTheDeviceOfAPatch(t *testing.T) {
+	const procBlockPeek = 103
+	for _, want := range []error{nil, hypervisor.ErrRefused} {
+		bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
+			f.handle(procXMLDesc, func(c *fakeClient, call packet) {
+				c.reply(call, xdrString(`<domain><devices><disk type="block"><source dev="/dev/sdb"/>`+
+					`<alias name="ua-np-patch-1"/></disk></devices></domain>`))
+			})
+			f.handle(procDefine, func(c *fakeClient, call packet) {
+				c.reply(call, append(xdrString("probe"), xdrInts(0, 0, 0, 0, 0)...))
+			})
+			f.handle(procBlockPeek, func(c *fakeClient, call packet) {
+				if want == nil {
+					c.reply(call, xdrString("data"))
+				} else {
+					c.send(call.proc, typeReply, call.serial, statusError,
+						xdrInts(uint32(golibvirt.ErrSystemError), 10, 0, 2, 0, 0, 0, 0, uint32(reply.ENOENT), 0, 0))
+				}
+			})
+			if err := h.CheckStart(t.Context(), "6f1c1d0e-0000-4000-8000-000000000001"); !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
+		})
 	}
 }
 

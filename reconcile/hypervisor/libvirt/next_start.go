@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"path"
+	"slices"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/foundxml"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // CheckStart implements hypervisor.DomainInspector. It looks for the devices of the host that the definition names,
@@ -29,14 +32,15 @@ func (h *host) CheckStart(ctx context.Context, id string) error {
 		return h.failRead(action, err)
 	}
 	for _, file := range next.PatchedDisks {
-		if strings.HasPrefix(file, "/dev/") { // readImage finds only files.
+		if !path.IsAbs(file) || foundxml.IsDevice(file) { // readImage finds only files.
 			continue
 		}
 		if _, err := h.readImage(ctx, file, "raw"); isFileMissing(err) {
 			return h.failAs(action, hypervisor.ErrRefused, "the host lacks %s", file)
 		}
 	}
-	for _, d := range next.Devices {
+	patched := slices.DeleteFunc(next.OtherDevices, func(d spec.Device) bool { return d.Disk == "" })
+	for _, d := range slices.Concat(next.Devices, patched) {
 		if err := h.refuseDevice(hypervisor.WithMaxAge(ctx, 0), action, d); err != nil {
 			return err
 		}
