@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,8 +10,10 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -217,6 +220,35 @@ func TestNoGuestComesToASnapshotOfItsShare(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A move that has waited long reuses the name of its last probe, which a mirror may have copied meanwhile.
+func TestMirroredProbeProvesNothing(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withIdentity(t, func(l *lab) {
+		l.setMode(1, spec.ModeDrain)
+		l.interruptBefore("shared")
+		op := l.rec.State().Running()[0]
+		for token := range 8 {
+			_, err := l.rec.Propose(t.Context(), state.Command{
+				Step: &state.Step{Operation: op.ID, Epoch: op.Epoch, Step: fmt.Sprint(journal.StepProbe, token)},
+			})
+			l.must(err)
+		}
+		name := journal.Journal{Instance: l.only()}.ProbeName("7")
+		probe := hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 512}
+		_, err := l.openHost(1).CreateVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms", Shared: true}, probe)
+		l.must(err)
+		l.must(l.world.Do("mirror kvm2 /srv/vms"))
+		l.must(l.world.Do("mirror kvm3 /srv/vms"))
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+			if step == "shared" && when == operation.After {
+				t.Errorf("the mirror of %s has passed for the share", op.To)
+			}
+		}
+		l.resumeWork()
+		l.checkFailedWith(state.Migrate, "is not the storage")
+	})
 }
 
 // The share changes between the plan and the restart.

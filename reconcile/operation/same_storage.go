@@ -113,11 +113,16 @@ func (r *Runner) probeSharedPool(
 	if at, ok := r.env.proofs.Load(key); ok && isAlike && time.Since(at.(time.Time)) < proofLife {
 		return true, nil
 	}
-	token, err := r.takeProbeToken(ctx)
+	token, isReused, err := r.takeProbeToken(ctx)
 	if err != nil {
 		return false, err
 	}
 	probe := disk.Named(r.journal().ProbeHost(), pool, r.journal().ProbeName(token))
+	if isReused { // The earlier probe is deleted, so a host that still has it has a snapshot or a mirror.
+		if has, err := r.fileExists(ctx, disk.Named(other, pool, probe.Name)); has || err != nil {
+			return false, err
+		}
+	}
 	err = r.createEmpty(ctx, probe, disk.FileFormat, 512)
 	seen := false
 	for began := time.Now(); err == nil && !seen && time.Since(began) < probePatience; {
@@ -137,13 +142,13 @@ func (r *Runner) probeSharedPool(
 
 // takeProbeToken commits a new token. An operation that waits is run again and again, and each run looks for all
 // earlier probes, so after a few it keeps the last one.
-func (r *Runner) takeProbeToken(ctx context.Context) (string, error) {
+func (r *Runner) takeProbeToken(ctx context.Context) (token string, isReused bool, err error) {
 	const maxTokens = 8
 	if used := r.journal().StepsWith(journal.StepProbe); len(used) >= maxTokens {
-		return used[len(used)-1], nil
+		return used[len(used)-1], true, nil
 	}
-	token := hostwork.NewToken()
-	return token, r.commitStep(ctx, journal.StepProbe+token)
+	token = hostwork.NewToken()
+	return token, false, r.commitStep(ctx, journal.StepProbe+token)
 }
 
 func deleteSharedProbes(ctx context.Context, r *Runner) error {
