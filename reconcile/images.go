@@ -46,9 +46,11 @@ func (i Images) ConfigDrive(
 		UserData: []byte(userData), Server: server,
 		Metadata: want.MetadataWith(cmp.Or(want.Metadata[spec.AdminPassKey], password)), // A client may give both.
 	}
-	if key := desired.Index.Keypairs[want.Keypair]; key != nil && key.Certificate() != nil {
+	switch key := desired.Index.Keypairs[want.Keypair]; {
+	case key == nil, desired.WouldLockOut(inst, want): // A system that is given no key keeps the one on its disk.
+	case key.Certificate() != nil:
 		drive.Certificate, drive.KeyName = key.Certificate(), key.Name
-	} else if key != nil {
+	default:
 		drive.PublicKeys, drive.KeyName = []string{key.PublicKey}, key.Name
 	}
 	isWindows := want.IsWindows(cmp.Or(inst.BootImage.Requirements(), desired.Index.Images[want.Image]))

@@ -261,6 +261,27 @@ func TestStaleDriveGetsNoUnusableKey(t *testing.T) {
 	})
 }
 
+func TestRecoveryWritesNoUnusableKey(t *testing.T) {
+	inKeyLab(t, func(l *lab, _, _ func(string, ...string)) {
+		damaged := secondKey[:len(secondKey)-10]
+		l.do(backUp)
+		l.wantKey("", damaged)
+		l.apply()
+		l.must(l.openHost(1).DestroyDomain(t.Context(), l.only().UUID))
+		l.deleteByHand("*-root*")
+		if l.do(restoreLatest); l.lastOperation(state.Rebuild).Recovery == nil || !l.driveHas(firstKey) {
+			t.Errorf("the restore hasn't kept the config drive\n%s", l.dump())
+		}
+		l.deleteByHand("*-config-*")
+		if l.apply(); l.driveHas(damaged) || !l.driveHas(l.only().UUID) {
+			t.Errorf("the new config drive is empty, or has the damaged key\n%s", l.dump())
+		}
+		if l.do(askVM(plan.AskRebuild)); !l.driveHas(damaged) {
+			t.Error("a new system doesn't get the key of its block")
+		}
+	})
+}
+
 // Only the backup knows which keys the lost fleet had delivered.
 func TestKeyOfABackupIsRemovedAtANewSite(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {

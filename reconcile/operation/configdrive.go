@@ -71,6 +71,9 @@ func (r *Runner) driveContent(kind spec.ConfigDrive, host spec.Address) (*io.Sec
 	if kind.Type == spec.NoConfigDrive {
 		return nil, nil
 	}
+	if err := r.checkKeyUsable(); err != nil {
+		r.warn(fmt.Sprintf("its new config drive gets no key, because %v", err))
+	}
 	server := disk.Server{Zone: compat.DefaultZone, ProjectID: state.ProjectID(r.cluster, r.inst.Address.Tenant())}
 	if h := r.desired.Index.Hosts[host]; h != nil && r.desired.Index.Zones[h.Zone] != nil {
 		server.Zone = r.desired.Index.Zones[h.Zone].Name
@@ -153,10 +156,18 @@ func updateConfigDrive(ctx context.Context, r *Runner) error {
 }
 
 func (r *Runner) updateConfigDriveOn(ctx context.Context, host spec.Address) error {
-	if want := r.desired.Index.Instances[r.inst.Address]; r.desired.WouldLockOut(r.inst, want) {
-		return fmt.Errorf("%w: config drive: nobody can log in with %s", ErrInvalid, want.Keypair)
+	if err := r.checkKeyUsable(); err != nil {
+		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
 	return r.rewriteConfigDriveOn(ctx, host)
+}
+
+// checkKeyUsable fails if the key of the guest's block must not take the place of the one on its config drive.
+func (r *Runner) checkKeyUsable() error {
+	if want := r.desired.Index.Instances[r.inst.Address]; r.desired.WouldLockOut(r.inst, want) {
+		return fmt.Errorf("nobody can log in with %s", want.Keypair)
+	}
+	return nil
 }
 
 // refreshStaleDrive rewrites the config drive before a start on a host, if an abandoned rewire may have changed it or

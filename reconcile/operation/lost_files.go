@@ -49,8 +49,10 @@ func remakeLostFiles(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	if err := rewriteConfigDrive(ctx, r); err != nil { // An earlier recovery may have left it empty.
-		return err
+	if r.checkKeyUsable() == nil || r.mayHaveBlankDrive() {
+		if err := rewriteConfigDrive(ctx, r); err != nil {
+			return err
+		}
 	}
 	if r.op.Action == state.Rebuild && r.shouldStart() && !r.isCommitted("was-on") {
 		if err := r.commitStep(ctx, "was-on"); err != nil {
@@ -58,6 +60,18 @@ func remakeLostFiles(ctx context.Context, r *Runner) error {
 		}
 	}
 	return r.commitStep(ctx, "lost")
+}
+
+// mayHaveBlankDrive reports whether this operation or an unfinished one has made the config drive anew.
+func (r *Runner) mayHaveBlankDrive() bool {
+	for _, drive := range r.journal().Disks(hypervisor.DiskConfig) {
+		for _, op := range r.env.Record.State().Operations.All() {
+			if op.Phase != state.Done && slices.Contains(op.Steps, stepBlankingPrefix+drive.Path) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // stepBlankingPrefix is committed with the path of a lost disk. From then on, a volume there may not be filled yet.

@@ -86,6 +86,7 @@ func (r *Runner) createOverlay(ctx context.Context, role hypervisor.DiskRole, si
 }
 
 func createReplacements(ctx context.Context, r *Runner) error {
+	r.noteFirstBoot()
 	content, err := r.driveContent(r.newDriveKind(), r.inst.Host)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
@@ -107,7 +108,6 @@ func createReplacements(ctx context.Context, r *Runner) error {
 		return err
 	}
 	r.inst.Disks = replaceDisks(r.op.Recovery.Relocate(before).Disks, fresh)
-	r.noteFirstBoot()
 	return r.remakeRelocated(ctx)
 }
 

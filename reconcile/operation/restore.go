@@ -53,7 +53,10 @@ func (r *Runner) renewLooseDrive(ctx context.Context, drive state.Disk) error {
 	if err != nil {
 		return err
 	}
-	switch _, err := r.driveContent(r.kindOf(drive), r.inst.Host); {
+	if err = r.checkKeyUsable(); err == nil || !exists {
+		_, err = r.driveContent(r.kindOf(drive), r.inst.Host)
+	}
+	switch {
 	case err != nil && exists: // The drive that it has is better than no guest.
 		r.warn(fmt.Sprintf("the config drive %s can't be written again, and may be empty or outdated: %v",
 			drive.Path, err))
