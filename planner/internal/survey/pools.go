@@ -15,9 +15,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// warnIdlePools reports the strays of a host, and its pools that are not ready for use.
-// It skips our own inactive pools, because a host
-// never starts those by itself, and those that HoldStalled reports.
+// warnIdlePools reports the strays of a host, and its pools that are not ready for use. It skips our own inactive
+// pools, because a host never starts those by itself, and those that HoldStalled reports.
 func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 	for _, a := range h.Observed.Strays {
 		out.Warn(plan.Message{Code: plan.CodeFrozen, Address: a, Summary: fmt.Sprintf("%s: %s", a, state.StrayReason),
