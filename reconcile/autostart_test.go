@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
@@ -184,29 +185,88 @@ func TestAdoptedGuestStaysOffWithItsSite(t *testing.T) {
 	})
 }
 
-func TestNoAutostartOnAnImageThatIsHalfBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2)
-		l.spec.Instances[0].Autostart, l.spec.Instances[1].Autostart = true, true
-		l.apply()
-		check := func(when string, want bool) {
-			t.Helper()
-			for i := range l.spec.Instances {
-				in, _ := l.vm(i)
-				if d, err := l.openHost(1).GetDomain(t.Context(), in.UUID); err != nil || d.Autostart != want {
-					t.Errorf("%s, the autostart of %s is %t: %v", when, in.Address, d.Autostart, err)
-				}
-			}
+func (l *lab) checkAutostart(when string, want bool) {
+	l.t.Helper()
+	for _, d := range l.world.Truth().Domains {
+		if d.Autostart != want {
+			l.t.Errorf("%s, the autostart of %s is %t\n%s", when, d.Name, d.Autostart, l.dump())
 		}
-		l.deleteByHand("np-image-*")
-		heal := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume", Err: hypervisor.ErrRefused})
-		l.tryToApply(10 * time.Minute)
-		check("on a part of the image", false)
-		heal()
+	}
+}
+
+// breakUploads makes each upload fail, until its result is called.
+func (l *lab) breakUploads() (heal func()) {
+	return l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume", Err: hypervisor.ErrRefused})
+}
+
+// failStartOnLostImage lets a server start the first guest after a crash. That start puts its image back by itself.
+func (l *lab) failStartOnLostImage() {
+	in, _ := l.vm(0)
+	l.must(l.openHost(1).DestroyDomain(l.t.Context(), in.UUID))
+	stop := l.startDriftController(driftcontrol.Options{})
+	time.Sleep(10 * time.Minute)
+	stop()
+	for _, op := range l.rec.State().Operations.All() {
+		if op.Action == state.PutBack || op.Action == state.StartUp && op.Phase == state.Done {
+			l.t.Errorf("only a start was to fail\n%s", l.dump())
+		}
+	}
+}
+
+func TestNoAutostartOnAnImageThatIsHalfBack(t *testing.T) {
+	for name, putBack := range map[string]func(*lab){
+		"an apply": func(l *lab) { l.tryToApply(10 * time.Minute) },
+		"a start":  (*lab).failStartOnLostImage,
+		"a start of the site": func(l *lab) {
+			l.tryToApply(10 * time.Minute)
+			_, err := l.c.ShutDownSite(l.t.Context(), planner.SiteShutdown{Within: time.Minute, StayOff: true})
+			l.must(err)
+			_, _ = l.c.StartSite(l.t.Context(), "test") // Its guests can't start.
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 1, false)
+				l.startController()
+				defer l.kill()
+				l.wantInstances(2)
+				l.spec.Instances[0].Autostart, l.spec.Instances[1].Autostart = true, true
+				l.apply()
+				l.deleteByHand("np-image-*")
+				heal := l.breakUploads()
+				putBack(l)
+				l.checkAutostart("on a part of the image", false)
+				heal()
+				l.apply()
+				l.checkAutostart("on the whole image", true)
+			})
+		})
+	}
+}
+
+func TestReplicaPutsItsImageBackWithoutAutostart(t *testing.T) {
+	inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
+		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
+		l.nextRound()
+		replicated := l.spec.Instances[0]
+		l.wantInstances(2)
+		l.spec.Instances[0], l.spec.Instances[1].Host, l.spec.Instances[1].Autostart = replicated, "host.kvm1", true
 		l.apply()
-		check("on the whole image", true)
+		neighbour, _ := l.vm(1)
+		hasAutostartAfterRound := func() bool {
+			time.Sleep(time.Hour)
+			_ = l.c.RunDueRounds(l.t.Context(), func(spec.Address, planner.RoundStatus) {})
+			d, err := l.openHost(1).GetDomain(l.t.Context(), neighbour.UUID)
+			l.must(err)
+			return d.Autostart
+		}
+		l.must(l.world.DeleteFiles("kvm1", "/srv/vms/np-image-*"))
+		heal := l.breakUploads()
+		if hasAutostartAfterRound() {
+			t.Error("its neighbour has autostart on a part of the image")
+		}
+		if heal(); !hasAutostartAfterRound() {
+			t.Errorf("its neighbour lacks autostart on the whole image\n%s", l.dump())
+		}
 	})
 }

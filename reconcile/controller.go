@@ -118,6 +118,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Env: hostwork.Env{
 			Record: rec, Hosts: c.hosts, Endpoint: opts.Endpoint, Log: opts.Log, Limits: times.CallLimits(),
 			PutBack: images.PutBack, HasSuccessor: c.hasSuccessor, HostSecret: opts.HostSecret,
+			SettleAutostart: c.switchAutostart,
 		},
 		Judge: recovery.Judge, Images: images, Report: c.feed.Send, Trace: opts.Trace, Times: opts.Times,
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,

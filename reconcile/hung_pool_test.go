@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -123,19 +122,27 @@ func TestGuestsNeedNoStorageDriver(t *testing.T) {
 
 // QEMU would boot from an image whose upload has broken off, and only the storage driver can tell.
 func TestNoBlindStartOnAHalfImage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		l.deleteByHand("np-image-*")
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume", Err: hypervisor.ErrRefused})
-		l.tryToApply(10 * time.Minute)
-		in, _ := l.vm(0)
-		l.must(l.openHost(1).DestroyDomain(t.Context(), in.UUID))
-		l.world.SetStorageHung("kvm1", true)
-		l.tryToApply(10 * time.Minute)
-		l.checkFailedWith(state.StartUp, "may be only partly put back")
-	})
+	for name, putBack := range map[string]func(*lab){
+		"a start": (*lab).failStartOnLostImage,
+		"an apply": func(l *lab) {
+			l.tryToApply(10 * time.Minute)
+			l.must(l.openHost(1).DestroyDomain(l.t.Context(), l.only().UUID))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 1, false)
+				l.startController()
+				defer l.kill()
+				l.wantInstances(1)
+				l.apply()
+				l.deleteByHand("np-image-*")
+				l.breakUploads()
+				putBack(l)
+				l.world.SetStorageHung("kvm1", true)
+				l.tryToApply(10 * time.Minute)
+				l.checkFailedWith(state.StartUp, "may be only partly put back")
+			})
+		})
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -52,7 +53,7 @@ func (c *Controller) switchAutostart(ctx context.Context, in *state.Instance) er
 	}
 	var partial error
 	if !d.Autostart {
-		partial = operation.CheckImagesWhole(ctx, st, h, in)
+		partial = disk.CheckImagesWhole(ctx, h, in)
 	}
 	if st = c.rec.State(); !isIdle(st) || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID ||
 		d.Stamp.Generation > in.Generation || d.Migrating {

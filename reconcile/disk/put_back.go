@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"path"
 	"strings"
+	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -57,6 +60,36 @@ func FindLostImage(ctx context.Context, h hypervisor.Host, overlay Ref) (Ref, er
 		return Ref{}, err
 	}
 	return base, nil
+}
+
+// OverlaysOf returns the disks of an instance that may stand on a cached image.
+func OverlaysOf(in *state.Instance) iter.Seq2[state.Disk, Ref] {
+	return func(yield func(state.Disk, Ref) bool) {
+		for _, d := range in.Disks {
+			at := At(in.Host, in.PoolOf(d), d.Path)
+			if !d.Found && d.MayStandOnImage() && TraitsOf(at.Pool).Overlays && !yield(d, at) {
+				return
+			}
+		}
+	}
+}
+
+// CheckImagesWhole returns ErrImage if a guest stands on a cached image that isn't intact. It must pass before the
+// guest's autostart is switched on, because libvirt reads no marker.
+func CheckImagesWhole(ctx context.Context, h hypervisor.Host, in *state.Instance) error {
+	for _, at := range OverlaysOf(in) {
+		// The pool's last scan is enough to show that all is well.
+		base, err := FindLostImage(hypervisor.WithMaxAge(ctx, time.Hour), h, at)
+		if base.Name != "" {
+			base, err = FindLostImage(ctx, h, at)
+		}
+		if err != nil {
+			return err
+		} else if base.Name != "" {
+			return fmt.Errorf("%w: %s is gone or incomplete; an apply puts it back", ErrImage, base.Path())
+		}
+	}
+	return nil
 }
 
 // PutBack fills the volume of a cached image again, unless it is intact. It may be repeated after any failure. Errors

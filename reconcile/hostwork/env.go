@@ -42,6 +42,8 @@ type Env struct {
 	Limits   timed.Limits // of single calls to a host
 	// PutBack fills a cached image's volume again, under the name that overlays have for it, unless it is intact.
 	PutBack func(context.Context, hypervisor.Host, disk.Ref, disk.Original, disk.Progress) error
+	// SettleAutostart gives a guest the autostart that its block asks for, unless an operation works on it.
+	SettleAutostart func(context.Context, *state.Instance) error
 	// HasSuccessor reports whether another server would take over if this process died. It may be nil.
 	HasSuccessor func(context.Context) bool
 	// HostSecret returns the secret from which the hosts' certificates follow. It may be nil; see authority.

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -24,8 +25,57 @@ func (a *Access) FindLostImage(ctx context.Context, overlay disk.Ref) (disk.Ref,
 	return disk.FindLostImage(ctx, h, overlay)
 }
 
-// PutImageBack tries the sources of the image that backs d, and then its copies in other pools.
+// PutImageBack puts back base, the image that backs d. The guests that stand on it have no autostart until it is
+// whole, because libvirt would boot them on a part of it.
 func (a *Access) PutImageBack(ctx context.Context, inst *state.Instance, d state.Disk, base disk.Ref) error {
+	guests, err := a.stopAutostartOn(ctx, base)
+	if err != nil {
+		return err
+	}
+	if err := a.refillImage(ctx, inst, d, base); err != nil {
+		return err
+	}
+	for _, in := range guests {
+		if err := a.SettleAutostart(ctx, in); err != nil {
+			a.Warn(fmt.Sprintf("the autostart of %s is left to a server or the next apply: %v", in.Address, err))
+		}
+	}
+	return nil
+}
+
+// stopAutostartOn switches off the autostart of the guests that stand on a lost image, and returns them.
+func (a *Access) stopAutostartOn(ctx context.Context, image disk.Ref) (guests []*state.Instance, _ error) {
+	st := a.Record.State()
+	for _, in := range st.Instances.All() {
+		if !in.HasAutostart() || !st.ControlsAutostart(in) {
+			continue
+		}
+		for _, at := range disk.OverlaysOf(in) {
+			if at.Pool.Path != image.Pool.Path || in.Host != image.Host && !image.Pool.Shared {
+				continue
+			}
+			var base disk.Ref
+			h, err := a.StorageHost(ctx, in.Host, at.Pool)
+			if err == nil {
+				base, err = disk.FindLostImage(ctx, h, at)
+			}
+			if base.Name == image.Name {
+				guests, err = append(guests, in), h.SetAutostart(ctx, in.UUID, false)
+			}
+			switch {
+			case err == nil, IsAnyOf(err, hypervisor.ErrNotFound, hypervisor.ErrState):
+			case in.Host != image.Host: // One dead host must not keep the image from all others.
+				a.Warn(fmt.Sprintf("the autostart of %s stays on while its image is put back: %v", in.Address, err))
+			default:
+				return nil, err
+			}
+		}
+	}
+	return guests, nil
+}
+
+// refillImage tries the sources of the image that backs d, and then its copies in other pools.
+func (a *Access) refillImage(ctx context.Context, inst *state.Instance, d state.Disk, base disk.Ref) error {
 	h, err := a.StorageHost(ctx, base.Host, base.Pool)
 	if err != nil {
 		return err

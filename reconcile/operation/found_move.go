@@ -109,7 +109,10 @@ func autostartStep() Step {
 			if !r.isCommitted(state.StepAutostarted) {
 				return nil
 			}
-			if err := r.setAutostart(ctx, r.op.From, true); !errors.Is(err, hypervisor.ErrNotFound) {
+			err := r.setAutostart(ctx, r.op.From, true)
+			if errors.Is(err, ErrImage) || hypervisor.IsPoolSilent(err) || hypervisor.FailedSubdriver(err) != "" {
+				r.warn(err.Error()) // An undo waits for no pool.
+			} else if !errors.Is(err, hypervisor.ErrNotFound) {
 				return err
 			}
 			return nil
@@ -141,7 +144,14 @@ func stayOffStep() Step {
 }
 
 func (r *Runner) setAutostart(ctx context.Context, address spec.Address, on bool) error {
-	return r.changeDomain(ctx, address, func(h hypervisor.Host) error { return h.SetAutostart(ctx, r.inst.UUID, on) })
+	return r.changeDomain(ctx, address, func(h hypervisor.Host) error {
+		if on {
+			if err := disk.CheckImagesWhole(ctx, h, r.inst); err != nil {
+				return fmt.Errorf("its autostart stays off: %w", err)
+			}
+		}
+		return h.SetAutostart(ctx, r.inst.UUID, on)
+	})
 }
 
 // exportDomain reads the source's definition of an adopted guest, with the files of the latest attempt.

@@ -2,9 +2,7 @@ package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"time"
 
@@ -61,9 +59,12 @@ func (r *Runner) isBeingUndone() bool {
 	return r.journal().UndoCause() != nil || r.op.Phase == state.Revoking
 }
 
+// stepPuttingBack is committed before another action than PutBack puts an image back for a start.
+const stepPuttingBack = "putting an image back"
+
 // putImagesBack puts back the cached images that the disks of inst stand on, where they aren't intact.
 func (r *Runner) putImagesBack(ctx context.Context, inst *state.Instance) error {
-	for d, at := range overlaysOf(inst) {
+	for d, at := range disk.OverlaysOf(inst) {
 		// The pool's last scan is enough to show that all is well.
 		base, err := r.access().FindLostImage(hypervisor.WithMaxAge(ctx, time.Hour), at)
 		if base.Name != "" {
@@ -75,65 +76,14 @@ func (r *Runner) putImagesBack(ctx context.Context, inst *state.Instance) error 
 		} else if r.isBeingUndone() && !mayBeHalfPutBack(r.env.Record.State(), at) {
 			continue // The guest ran on it, and an undo waits for no pool.
 		}
-		if base.Name != "" {
-			if err = r.stopAutostartOn(ctx, base); err == nil {
-				err = r.access().PutImageBack(ctx, inst, d, base)
-			}
+		if base.Name != "" && r.op.Action != state.PutBack && !r.isBeingUndone() {
+			err = r.commitOnce(ctx, stepPuttingBack)
+		}
+		if base.Name != "" && err == nil {
+			err = r.access().PutImageBack(ctx, inst, d, base)
 		}
 		if err != nil {
 			return err
-		}
-	}
-	return nil
-}
-
-// overlaysOf returns the disks of an instance that may stand on a cached image.
-func overlaysOf(in *state.Instance) iter.Seq2[state.Disk, disk.Ref] {
-	return func(yield func(state.Disk, disk.Ref) bool) {
-		for _, d := range in.Disks {
-			at := disk.At(in.Host, in.PoolOf(d), d.Path)
-			if !d.Found && d.MayStandOnImage() && disk.TraitsOf(at.Pool).Overlays && !yield(d, at) {
-				return
-			}
-		}
-	}
-}
-
-// stopAutostartOn switches off the autostart of the guests that stand on a lost image, because libvirt would boot them
-// on a part of it. Each of them has an operation that puts the image back, and gets its autostart when that ends.
-func (r *Runner) stopAutostartOn(ctx context.Context, image disk.Ref) error {
-	for _, in := range r.env.Record.State().Instances.All() {
-		if !in.AskedAutostart {
-			continue
-		}
-		for _, at := range overlaysOf(in) {
-			if at.Pool.Path != image.Pool.Path || in.Host != image.Host && !image.Pool.Shared {
-				continue
-			}
-			base, err := r.access().FindLostImage(ctx, at)
-			if base.Name == image.Name {
-				err = r.changeDomain(ctx, in.Host, func(h hypervisor.Host) error { return h.SetAutostart(ctx, in.UUID, false) })
-			}
-			if err != nil && in.Host != image.Host { // One dead host must not keep the image from all others.
-				r.warn(fmt.Sprintf("the autostart of %s stays on while its image is put back: %v", in.Address, err))
-			} else if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// CheckImagesWhole fails if an attempt to put an image back has left a guest standing on a part of it.
-func CheckImagesWhole(ctx context.Context, st state.State, h hypervisor.Host, in *state.Instance) error {
-	for _, at := range overlaysOf(in) {
-		if !mayBeHalfPutBack(st, at) {
-			continue
-		}
-		if base, err := disk.FindLostImage(ctx, h, at); err != nil {
-			return err
-		} else if base.Name != "" {
-			return fmt.Errorf("its image %s must be put back first", base.Name)
 		}
 	}
 	return nil
@@ -143,11 +93,12 @@ func CheckImagesWhole(ctx context.Context, st state.State, h hypervisor.Host, in
 // QEMU wouldn't notice that such an image is incomplete.
 func mayBeHalfPutBack(st state.State, overlay disk.Ref) bool {
 	for _, op := range st.Operations.All() {
-		if op.Action != state.PutBack || op.Phase == state.Done || op.Phase == state.Pending {
+		hasTried := op.Action == state.PutBack || slices.Contains(op.Steps, stepPuttingBack)
+		if !hasTried || op.Phase == state.Done || op.Phase == state.Pending {
 			continue
 		}
 		in, ok := st.Instances.Get(string(op.Instance))
-		if ok && (in.Host == overlay.Host || overlay.Pool.Shared) &&
+		if ok && (in.Host == overlay.Host || op.To == overlay.Host || overlay.Pool.Shared) &&
 			slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Dir() == overlay.Pool.Path }) {
 			return true
 		}

@@ -2,9 +2,11 @@ package site
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -66,6 +68,9 @@ func (m *Manager) switchAutostartOn(ctx context.Context, host spec.Address, doma
 			continue
 		}
 		h, err := m.env.OpenClaimed(ctx, m.state(), host)
+		if in, ok := m.state().Instances.Get(string(d.Stamp.Address)); ok && err == nil {
+			err = disk.CheckImagesWhole(ctx, h, in)
+		}
 		if err == nil {
 			var holds bool
 			holds, err = m.env.ChangeWhile(func(st state.State) bool { return isWanted(st, d) },
@@ -74,7 +79,7 @@ func (m *Manager) switchAutostartOn(ctx context.Context, host spec.Address, doma
 				err = h.SetAutostart(ctx, d.UUID, false)
 			}
 		}
-		isDone = isDone && err == nil
+		isDone = isDone && (err == nil || errors.Is(err, disk.ErrImage)) // It returns with the image.
 	}
 	return isDone
 }

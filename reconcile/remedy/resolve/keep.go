@@ -378,7 +378,8 @@ func (s *survey) stamp(ctx context.Context, in *state.Instance) error {
 		return err
 	}
 	h, err := s.repair.Claim(ctx, in.Host)
-	if err == nil && in.Host == s.op.From && slices.Contains(s.op.Steps, state.StepAutostarted) {
+	if err == nil && in.Host == s.op.From && slices.Contains(s.op.Steps, state.StepAutostarted) &&
+		disk.CheckImagesWhole(ctx, h, in) == nil {
 		err = h.SetAutostart(ctx, in.UUID, true)
 	}
 	if err != nil {
