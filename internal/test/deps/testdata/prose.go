@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
-func decide(err error, line slog.Record, m planner.Message, in state.Instance, op state.Operation) []any {
+func decide(err error, line slog.Record, m plan.Message, in state.Instance, op state.Operation) []any {
 	advice := strings.Join(m.Detail, "\n")
 	return []any{
 		line.Message == "busy",                        // found
@@ -21,7 +21,7 @@ func decide(err error, line slog.Record, m planner.Message, in state.Instance, o
 		strings.Contains(in.Why, "busy"),              // found
 		strings.HasPrefix(op.Error, "busy"),           // found
 		op.Reason.Message == "busy",                   // found
-		m.Code == planner.CodeFrozen,
+		m.Code == plan.CodeFrozen,
 		in.Why != "",
 	}
 }
