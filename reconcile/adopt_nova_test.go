@@ -24,16 +24,16 @@ func novaGuest() hypervisor.Definition {
 }
 
 // wantNovaGuest starts novaGuest on kvm1, and gives it a block.
-func wantNovaGuest(l *lab) {
+func wantNovaGuest(f *fleet) {
 	def := novaGuest()
-	l.plan()
-	h := l.world.OpenDirect("kvm1")
+	f.plan()
+	h := f.world.OpenDirect("kvm1")
 	create := func(file string, v hypervisor.VolumeSpec) {
-		_, err := h.EnsurePool(l.t.Context(), l.poolOfFile(file))
-		l.must(err)
+		_, err := h.EnsurePool(f.t.Context(), f.poolOfFile(file))
+		f.must(err)
 		v.Name = path.Base(file)
-		_, err = h.CreateVolume(l.t.Context(), l.poolOfFile(file), v)
-		l.must(err)
+		_, err = h.CreateVolume(f.t.Context(), f.poolOfFile(file), v)
+		f.must(err)
 	}
 	create(novaBase, hypervisor.VolumeSpec{Format: "raw", Bytes: 4096})
 	create(def.Disks[0].Path,
@@ -41,24 +41,24 @@ func wantNovaGuest(l *lab) {
 	for _, d := range def.Disks[1:] {
 		create(d.Path, hypervisor.VolumeSpec{Format: "raw", Bytes: 4096})
 	}
-	l.wantAdopted(def)
-	l.spec.Instances[0].Name = "web"
+	f.wantAdopted(def)
+	f.spec.Instances[0].Name = "web"
 }
 
-func adoptedFromNova(l *lab) {
-	wantNovaGuest(l)
-	l.spec.Hosts[0].NovaComputeOff = true
+func adoptedFromNova(f *fleet) {
+	wantNovaGuest(f)
+	f.spec.Hosts[0].NovaComputeOff = true
 }
 
 func TestNovasGuestNeedsTheWordForItsOwnHost(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		wantNovaGuest(l)
-		l.spec.Hosts[1].NovaComputeOff = true
-		if p := l.plan(); len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, "managed by OpenStack Nova") {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		wantNovaGuest(f)
+		f.spec.Hosts[1].NovaComputeOff = true
+		if p := f.plan(); len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Summary, "managed by OpenStack Nova") {
 			t.Errorf("errors %+v", p.Errors)
 		}
-		l.spec.Hosts[0].NovaComputeOff = true
-		if p := l.plan(); len(p.Errors) > 0 || !strings.Contains(fmt.Sprint(p.Warnings), "overlay networks") {
+		f.spec.Hosts[0].NovaComputeOff = true
+		if p := f.plan(); len(p.Errors) > 0 || !strings.Contains(fmt.Sprint(p.Warnings), "overlay networks") {
 			t.Errorf("errors %+v, warnings %+v", p.Errors, p.Warnings)
 		}
 	})
@@ -66,20 +66,20 @@ func TestNovasGuestNeedsTheWordForItsOwnHost(t *testing.T) {
 
 func TestKillWhileLeavingNova(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.CI)
-	killAtEach(t, scenario{"leave Nova", false, adoptedFromNova, drainFirst, 1}, func(l *lab) {
-		l.checkConverged()
-		d := l.domainOf(novaGuest())
-		in, _ := l.rec.State().Instances.Get("instance.instance-0000002a")
-		if d.Name != "np-0a0a0a0a-web" || in.Domain != d.Name || in.Pool.Path != l.spec.Pools[0].Path {
-			l.t.Errorf("domain %s is recorded as %s in %s", d.Name, in.Domain, in.Pool.Path)
+	killAtEach(t, scenario{"leave Nova", false, adoptedFromNova, drainFirst, 1}, func(f *fleet) {
+		f.checkConverged()
+		d := f.domainOf(novaGuest())
+		in, _ := f.rec.State().Instances.Get("instance.instance-0000002a")
+		if d.Name != "np-0a0a0a0a-web" || in.Domain != d.Name || in.Pool.Path != f.spec.Pools[0].Path {
+			f.t.Errorf("domain %s is recorded as %s in %s", d.Name, in.Domain, in.Pool.Path)
 		}
-		for _, file := range l.world.Truth().Disks {
+		for _, file := range f.world.Truth().Disks {
 			if file.Host != "kvm1" && strings.HasPrefix(file.Path, "/var/lib/nova/") {
-				l.t.Errorf("%s has got %s", file.Host, file.Path)
+				f.t.Errorf("%s has got %s", file.Host, file.Path)
 			}
 		}
-		if !l.fileIsThere(novaBase) {
-			l.t.Error("the base file is gone")
+		if !f.fileIsThere(novaBase) {
+			f.t.Error("the base file is gone")
 		}
 	})
 }

@@ -21,166 +21,166 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// clientLab is a lab with a stack that the API owns.
-type clientLab struct {
-	*lab
+// clientFleet is a fleet with a stack that the API owns.
+type clientFleet struct {
+	*fleet
 	stopLoops func()
 	requests  int
 	labels    *rand.ChaCha8
 	wentBack  map[string]bool // servers whose clients asked for an older or empty root disk
 }
 
-func newClientLab(t *testing.T, hosts int, shared bool) *clientLab {
-	l := &clientLab{lab: newLab(t, hosts, shared), labels: rand.NewChaCha8([32]byte{}), wentBack: map[string]bool{}}
-	l.spec.Flavors = append(l.spec.Flavors,
+func newClientFleet(t *testing.T, hosts int, shared bool) *clientFleet {
+	f := &clientFleet{fleet: newFleet(t, hosts, shared), labels: rand.NewChaCha8([32]byte{}), wentBack: map[string]bool{}}
+	f.spec.Flavors = append(f.spec.Flavors,
 		spec.Flavor{Address: "flavor.large", Name: "large", VCPUs: 2, RAM: 4096, Disk: 10240},
 		spec.Flavor{Address: "flavor.huge", Name: "huge", VCPUs: 2, RAM: 1 << 20, Disk: 10240})
-	return l
+	return f
 }
 
 // lead starts all loops of a leader.
-func (l *clientLab) lead() {
-	l.startController()
-	if l.rec.State().Desired == nil {
-		l.apply()
+func (f *clientFleet) lead() {
+	f.startController()
+	if f.rec.State().Desired == nil {
+		f.apply()
 	}
-	ctx, cancel := context.WithCancel(l.t.Context())
-	c, ended, stopDrift := l.c, make(chan error, 1), l.startDriftController(driftcontrol.Options{})
+	ctx, cancel := context.WithCancel(f.t.Context())
+	c, ended, stopDrift := f.c, make(chan error, 1), f.startDriftController(driftcontrol.Options{})
 	go func() { ended <- c.RunOwnedStacks(ctx) }()
-	l.stopLoops = func() { cancel(); <-ended; stopDrift() }
+	f.stopLoops = func() { cancel(); <-ended; stopDrift() }
 }
 
-func (l *clientLab) crash() { l.stopLoops(); l.kill() }
+func (f *clientFleet) crash() { f.stopLoops(); f.kill() }
 
-func (l *clientLab) view() *cloud.View {
-	l.requests++
-	v, err := (&cloud.Cloud{Record: l.rec, Controller: l.c, Random: l.labels}).View(
-		auth.Caller{Kind: auth.Local, Role: state.Admin}, "shop", fmt.Sprint("client-", l.requests))
+func (f *clientFleet) view() *cloud.View {
+	f.requests++
+	v, err := (&cloud.Cloud{Record: f.rec, Controller: f.c, Random: f.labels}).View(
+		auth.Caller{Kind: auth.Local, Role: state.Admin}, "shop", fmt.Sprint("client-", f.requests))
 	if err != nil {
-		l.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return v
 }
 
-func (l *clientLab) must(err error) {
-	l.t.Helper()
+func (f *clientFleet) must(err error) {
+	f.t.Helper()
 	if err != nil {
-		l.t.Fatalf("%v\n%s", err, l.dump())
+		f.t.Fatalf("%v\n%s", err, f.dump())
 	}
 }
 
-func (l *clientLab) launch(flavor spec.Address) string {
-	l.t.Helper()
-	v := l.view()
-	made, err := v.Launch(l.t.Context(), cloud.Launch{Name: "web", Flavor: v.IDOf(flavor),
+func (f *clientFleet) launch(flavor spec.Address) string {
+	f.t.Helper()
+	v := f.view()
+	made, err := v.Launch(f.t.Context(), cloud.Launch{Name: "web", Flavor: v.IDOf(flavor),
 		Image: v.IDOf("image.debian")})
-	l.must(err)
+	f.must(err)
 	return made[0].ID
 }
 
-func (l *clientLab) server(id string) *cloud.Server {
-	l.t.Helper()
-	s, err := l.view().Server(id)
-	l.must(err)
+func (f *clientFleet) server(id string) *cloud.Server {
+	f.t.Helper()
+	s, err := f.view().Server(id)
+	f.must(err)
 	return s
 }
 
 // becomes lets time pass, and fails unless the server then has the status and no task.
-func (l *clientLab) becomes(id, status string) *cloud.Server {
-	l.t.Helper()
+func (f *clientFleet) becomes(id, status string) *cloud.Server {
+	f.t.Helper()
 	time.Sleep(5 * time.Minute)
-	s := l.server(id)
+	s := f.server(id)
 	if s.Status() != status || s.Task != "" {
-		l.t.Fatalf("%s is %s with task %q, want %s; object %+v\n%s", id, s.Status(), s.Task, status, s.Object, l.dump())
+		f.t.Fatalf("%s is %s with task %q, want %s; object %+v\n%s", id, s.Status(), s.Task, status, s.Object, f.dump())
 	}
 	return s
 }
 
 func TestWhatCantBeDoneForAClientIsTakenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClientLab(t, 1, false)
-		l.lead()
-		defer l.crash()
-		fits, unplaced := l.launch("flavor.small"), l.launch("flavor.huge")
-		l.becomes(fits, "ACTIVE")
-		if s := l.becomes(unplaced, "ERROR"); !strings.HasPrefix(s.Fault.Message, "No valid host was found. ") {
+		f := newClientFleet(t, 1, false)
+		f.lead()
+		defer f.crash()
+		fits, unplaced := f.launch("flavor.small"), f.launch("flavor.huge")
+		f.becomes(fits, "ACTIVE")
+		if s := f.becomes(unplaced, "ERROR"); !strings.HasPrefix(s.Fault.Message, "No valid host was found. ") {
 			t.Errorf("the fault is %q", s.Fault.Message)
 		}
-		v := l.view()
-		l.must(v.Resize(t.Context(), fits, v.IDOf("flavor.huge"), nil))
-		if s := l.becomes(fits, "ACTIVE"); s.Want.Flavor != "flavor.small" || l.view().ActionsOn(s)[0].Error == "" {
+		v := f.view()
+		f.must(v.Resize(t.Context(), fits, v.IDOf("flavor.huge"), nil))
+		if s := f.becomes(fits, "ACTIVE"); s.Want.Flavor != "flavor.small" || f.view().ActionsOn(s)[0].Error == "" {
 			t.Errorf("after a resize that fits nowhere: %+v", s.Want)
 		}
 
-		l.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 16, RAM: 4 << 20, Disk: 1 << 20}
-		l.apply()
-		l.becomes(unplaced, "ERROR")
-		l.becomes(fits, "ACTIVE")
+		f.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 16, RAM: 4 << 20, Disk: 1 << 20}
+		f.apply()
+		f.becomes(unplaced, "ERROR")
+		f.becomes(fits, "ACTIVE")
 
-		remove := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
-		broken := l.launch("flavor.small")
-		l.becomes(broken, "ERROR")
+		remove := f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+		broken := f.launch("flavor.small")
+		f.becomes(broken, "ERROR")
 		remove()
-		l.must(l.view().Delete(t.Context(), fits, unplaced, broken))
+		f.must(f.view().Delete(t.Context(), fits, unplaced, broken))
 		time.Sleep(5 * time.Minute)
-		if n := l.rec.State().Objects.Len(); n != 1 || l.runningTotal() > 0 { // The default group stays.
-			t.Errorf("%d objects are left\n%s", n, l.dump())
+		if n := f.rec.State().Objects.Len(); n != 1 || f.runningTotal() > 0 { // The default group stays.
+			t.Errorf("%d objects are left\n%s", n, f.dump())
 		}
-		index := l.rec.State().Index
-		if time.Sleep(10 * time.Minute); l.rec.State().Index > index+2 { // An inventory may change.
-			t.Errorf("%d entries were written while nothing was to do", l.rec.State().Index-index)
+		index := f.rec.State().Index
+		if time.Sleep(10 * time.Minute); f.rec.State().Index > index+2 { // An inventory may change.
+			t.Errorf("%d entries were written while nothing was to do", f.rec.State().Index-index)
 		}
-		l.checkInvariants()
+		f.checkInvariants()
 	})
 }
 
 func TestAGuestThatPoweredOffStaysOffUntilItsClientStartsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClientLab(t, 1, false)
-		l.lead()
-		defer l.crash()
-		id := l.launch("flavor.small")
-		s := l.becomes(id, "ACTIVE")
-		l.must(l.world.OpenDirect("kvm1").DestroyDomain(t.Context(), s.ID))
-		l.becomes(id, "SHUTOFF")
-		l.becomes(l.launch("flavor.small"), "ACTIVE")
-		l.becomes(id, "SHUTOFF")
-		l.must(l.view().Change(t.Context(), id, cloud.Start, nil))
-		l.becomes(id, "ACTIVE")
+		f := newClientFleet(t, 1, false)
+		f.lead()
+		defer f.crash()
+		id := f.launch("flavor.small")
+		s := f.becomes(id, "ACTIVE")
+		f.must(f.world.OpenDirect("kvm1").DestroyDomain(t.Context(), s.ID))
+		f.becomes(id, "SHUTOFF")
+		f.becomes(f.launch("flavor.small"), "ACTIVE")
+		f.becomes(id, "SHUTOFF")
+		f.must(f.view().Change(t.Context(), id, cloud.Start, nil))
+		f.becomes(id, "ACTIVE")
 	})
 }
 
 func TestARestoredServerGivesUpAFixedIPThatIsGone(t *testing.T) {
 	const ip = "10.0.7.9"
-	launch := func(l *clientLab) string {
-		v := l.view()
-		made, err := v.Launch(l.t.Context(), cloud.Launch{Name: "web", Flavor: v.IDOf("flavor.small"),
+	launch := func(f *clientFleet) string {
+		v := f.view()
+		made, err := v.Launch(f.t.Context(), cloud.Launch{Name: "web", Flavor: v.IDOf("flavor.small"),
 			Image: v.IDOf("image.debian"), NICs: []spec.NIC{{Network: "network.lan", FixedIP: ip}}})
-		l.must(err)
-		return l.becomes(made[0].ID, "ACTIVE").ID
+		f.must(err)
+		return f.becomes(made[0].ID, "ACTIVE").ID
 	}
-	for name, meanwhile := range map[string]func(*clientLab){
-		"free":  func(*clientLab) {},
-		"taken": func(l *clientLab) { launch(l) },
-		"shelved": func(l *clientLab) {
-			other := launch(l)
-			l.must(l.view().Change(l.t.Context(), other, cloud.Shelve, nil))
-			l.becomes(other, "SHELVED_OFFLOADED")
+	for name, meanwhile := range map[string]func(*clientFleet){
+		"free":  func(*clientFleet) {},
+		"taken": func(f *clientFleet) { launch(f) },
+		"shelved": func(f *clientFleet) {
+			other := launch(f)
+			f.must(f.view().Change(f.t.Context(), other, cloud.Shelve, nil))
+			f.becomes(other, "SHELVED_OFFLOADED")
 		},
-		"renumbered": func(l *clientLab) { l.spec.Networks[0].CIDR = "10.8.0.0/24"; l.approve() },
+		"renumbered": func(f *clientFleet) { f.spec.Networks[0].CIDR = "10.8.0.0/24"; f.approve() },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newClientLab(t, 1, false)
-			l.lead()
-			defer l.crash()
-			id := launch(l)
-			l.must(l.view().Delete(t.Context(), id))
+			f := newClientFleet(t, 1, false)
+			f.lead()
+			defer f.crash()
+			id := launch(f)
+			f.must(f.view().Delete(t.Context(), id))
 			time.Sleep(time.Minute)
-			meanwhile(l)
-			l.must(l.view().Restore(t.Context(), id))
-			l.becomes(id, "ACTIVE")
-			l.must(l.view().Change(t.Context(), id, cloud.Stop, nil))
-			if has := l.becomes(id, "SHUTOFF").Have.NICs[0].IP; (has == ip) != (name == "free") {
+			meanwhile(f)
+			f.must(f.view().Restore(t.Context(), id))
+			f.becomes(id, "ACTIVE")
+			f.must(f.view().Change(t.Context(), id, cloud.Stop, nil))
+			if has := f.becomes(id, "SHUTOFF").Have.NICs[0].IP; (has == ip) != (name == "free") {
 				t.Errorf("%s: it has %s", name, has)
 			}
 		})
@@ -189,19 +189,19 @@ func TestARestoredServerGivesUpAFixedIPThatIsGone(t *testing.T) {
 
 func TestAChangeWaitsForItsHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClientLab(t, 3, false)
-		l.lead()
-		defer l.crash()
-		id := l.launch("flavor.small")
-		host := l.becomes(id, "ACTIVE").Host.Name
-		l.world.SetCondition(host, sim.Cut)
-		l.must(l.view().Change(t.Context(), id, cloud.Stop, nil))
-		l.becomes(l.launch("flavor.small"), "ACTIVE")
-		if s := l.server(id); s.Task != cloud.TaskStop || s.Status() != "ACTIVE" {
+		f := newClientFleet(t, 3, false)
+		f.lead()
+		defer f.crash()
+		id := f.launch("flavor.small")
+		host := f.becomes(id, "ACTIVE").Host.Name
+		f.world.SetCondition(host, sim.Cut)
+		f.must(f.view().Change(t.Context(), id, cloud.Stop, nil))
+		f.becomes(f.launch("flavor.small"), "ACTIVE")
+		if s := f.server(id); s.Task != cloud.TaskStop || s.Status() != "ACTIVE" {
 			t.Errorf("on a silent host it is %s with task %q", s.Status(), s.Task)
 		}
-		l.world.SetCondition(host, sim.Up)
-		l.becomes(id, "SHUTOFF")
+		f.world.SetCondition(host, sim.Up)
+		f.becomes(id, "SHUTOFF")
 	})
 }
 
@@ -218,46 +218,46 @@ func TestClientsInChaos(t *testing.T) {
 
 func clientsInChaos(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 11))
-	l := newClientLab(t, 4, seed%2 == 0)
-	l.lateCreates = true
-	l.world = sim.New(sim.Options{
+	f := newClientFleet(t, 4, seed%2 == 0)
+	f.lateCreates = true
+	f.world = sim.New(sim.Options{
 		Latency: 2 * time.Millisecond, Start: 300 * time.Millisecond, Boot: 5 * time.Second, Shutdown: 3 * time.Second,
 		MigrationSpeed: 512 << 20, UploadSpeed: 330 << 20, Seed: seed,
 	})
-	l.lead()
+	f.lead()
 	kept, taken := map[string]bool{}, 0
 	for round := range 8 {
 		if round%2 == 1 {
-			l.disturb(random)
+			f.disturb(random)
 		}
-		kept[l.launch("flavor.small")] = true
+		kept[f.launch("flavor.small")] = true
 		for range 12 {
-			if l.requestAnything(random, kept) == nil {
+			if f.requestAnything(random, kept) == nil {
 				taken++
 			}
 			time.Sleep(time.Duration(random.IntN(20_000)) * time.Millisecond >> random.IntN(12))
 		}
-		l.setMode(1, []spec.Mode{spec.ModeActive, spec.ModeDrain}[random.IntN(2)])
-		l.tryToApply(time.Duration(random.IntN(20)) * time.Second)
-		l.healSome(random)
+		f.setMode(1, []spec.Mode{spec.ModeActive, spec.ModeDrain}[random.IntN(2)])
+		f.tryToApply(time.Duration(random.IntN(20)) * time.Second)
+		f.healSome(random)
 		if random.IntN(2) == 0 {
-			l.crash()
-			l.lead()
+			f.crash()
+			f.lead()
 		}
-		l.checkNoLoss()
+		f.checkNoLoss()
 	}
-	defer l.crash()
-	l.heal()
+	defer f.crash()
+	f.heal()
 	time.Sleep(30 * time.Minute)
 	if taken < 10 {
 		t.Errorf("only %d requests were taken", taken)
 	}
-	l.checkAsTold(kept)
+	f.checkAsTold(kept)
 }
 
 // requestAnything sends one request about a random server. Many are refused, for the state that it is in.
-func (l *clientLab) requestAnything(random *rand.Rand, kept map[string]bool) error {
-	v, ctx := l.view(), l.t.Context()
+func (f *clientFleet) requestAnything(random *rand.Rand, kept map[string]bool) error {
+	v, ctx := f.view(), f.t.Context()
 	all := v.Servers()
 	if len(all) == 0 {
 		return nil
@@ -268,14 +268,14 @@ func (l *clientLab) requestAnything(random *rand.Rand, kept map[string]bool) err
 	}
 	switch n := random.IntN(len(transitions) + 9); n - len(transitions) {
 	case 0:
-		return v.Resize(ctx, id, v.IDOf(l.spec.Flavors[random.IntN(3)].Address), nil)
+		return v.Resize(ctx, id, v.IDOf(f.spec.Flavors[random.IntN(3)].Address), nil)
 	case 1:
 		return v.Confirm(ctx, id)
 	case 2:
-		l.wentBack[id] = true
+		f.wentBack[id] = true
 		return v.Revert(ctx, id)
 	case 3:
-		l.wentBack[id] = true
+		f.wentBack[id] = true
 		return v.Rebuild(ctx, id, cloud.Rebuild{Image: v.IDOf("image.debian")})
 	case 4:
 		return v.Unshelve(ctx, id, nil, "")
@@ -287,7 +287,7 @@ func (l *clientLab) requestAnything(random *rand.Rand, kept map[string]bool) err
 		return v.Migrate(ctx, id, cloud.Migration{Live: random.IntN(2) == 0})
 	case 8:
 		if random.IntN(2) == 0 {
-			kept[l.launch("flavor.small")] = true
+			kept[f.launch("flavor.small")] = true
 			return nil
 		}
 		delete(kept, id)
@@ -298,63 +298,63 @@ func (l *clientLab) requestAnything(random *rand.Rand, kept map[string]bool) err
 }
 
 // checkAsTold compares what clients are told with the hosts.
-func (l *clientLab) checkAsTold(kept map[string]bool) {
+func (f *clientFleet) checkAsTold(kept map[string]bool) {
 	truths := map[spec.Power]hypervisor.Power{
 		spec.Running: hypervisor.PowerRunning, spec.Stopped: hypervisor.PowerOff,
 		spec.Paused: hypervisor.PowerPaused, spec.Suspended: hypervisor.PowerSaved,
 	}
-	all := l.view().Servers()
+	all := f.view().Servers()
 	for _, s := range all {
 		if s.Have != nil && s.Have.Phase == state.Frozen {
 			return // It needs an operator.
 		}
 		if !kept[s.ID] || s.Object.Change != nil || s.Task != "" {
-			l.t.Errorf("%s: kept %v, task %q, change %+v, fault %+v\n%s",
-				s.Address, kept[s.ID], s.Task, s.Object.Change, s.Object.Fault, l.dump())
-		} else if want, onHost := truths[s.Power]; onHost && l.powerOf(s.Have.UUID) != want {
-			l.t.Errorf("%s is said to be %s, and is %s", s.Address, s.Power, l.powerOf(s.Have.UUID))
+			f.t.Errorf("%s: kept %v, task %q, change %+v, fault %+v\n%s",
+				s.Address, kept[s.ID], s.Task, s.Object.Change, s.Object.Fault, f.dump())
+		} else if want, onHost := truths[s.Power]; onHost && f.powerOf(s.Have.UUID) != want {
+			f.t.Errorf("%s is said to be %s, and is %s", s.Address, s.Power, f.powerOf(s.Have.UUID))
 		}
 	}
 	if len(all) != len(kept) {
-		l.t.Errorf("%d servers, want %d", len(all), len(kept))
+		f.t.Errorf("%d servers, want %d", len(all), len(kept))
 	}
-	p, _, err := l.c.Plan(l.t.Context(), nil, plan.Options{Tenant: "shop"})
+	p, _, err := f.c.Plan(f.t.Context(), nil, plan.Options{Tenant: "shop"})
 	drift := []state.Action{state.Stop, state.Suspend, state.Pause, state.Resume, state.Redefine} // from late calls
-	if l.must(err); slices.ContainsFunc(p.Operations, func(op state.Operation) bool {
+	if f.must(err); slices.ContainsFunc(p.Operations, func(op state.Operation) bool {
 		return !slices.Contains(drift, op.Action)
 	}) {
-		l.t.Errorf("work is left that no client waits for: %+v\n%s", p.Changes, l.dump())
+		f.t.Errorf("work is left that no client waits for: %+v\n%s", p.Changes, f.dump())
 	}
-	l.checkNoLoss()
+	f.checkNoLoss()
 }
 
 // checkNoLoss fails if a guest ran twice or lost data that its client didn't give up.
-func (l *clientLab) checkNoLoss() {
-	for _, v := range l.world.Truth().Violations {
-		if v.Kind != sim.OldDisk || !l.wentBack[v.UUID] {
-			l.t.Fatalf("violation: %+v\n%s", v, l.dump())
+func (f *clientFleet) checkNoLoss() {
+	for _, v := range f.world.Truth().Violations {
+		if v.Kind != sim.OldDisk || !f.wentBack[v.UUID] {
+			f.t.Fatalf("violation: %+v\n%s", v, f.dump())
 		}
 	}
 }
 
 func TestAbortingOneMigrationLeavesTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClientLab(t, 4, true)
-		l.world = sim.New(sim.Options{MigrationSpeed: 16 << 20})
-		l.lead()
-		defer l.crash()
-		ids, hosts := []string{l.launch("flavor.small"), l.launch("flavor.small")}, map[string]string{}
+		f := newClientFleet(t, 4, true)
+		f.world = sim.New(sim.Options{MigrationSpeed: 16 << 20})
+		f.lead()
+		defer f.crash()
+		ids, hosts := []string{f.launch("flavor.small"), f.launch("flavor.small")}, map[string]string{}
 		for _, id := range ids {
-			hosts[id] = l.becomes(id, "ACTIVE").Host.Name
+			hosts[id] = f.becomes(id, "ACTIVE").Host.Name
 		}
 		for _, id := range ids {
-			l.must(l.view().Migrate(t.Context(), id, cloud.Migration{Live: true}))
+			f.must(f.view().Migrate(t.Context(), id, cloud.Migration{Live: true}))
 		}
 		time.Sleep(10 * time.Second)
-		l.must(l.view().AbortMigration(t.Context(), l.rec.State().Busy(l.server(ids[0]).Address)))
+		f.must(f.view().AbortMigration(t.Context(), f.rec.State().Busy(f.server(ids[0]).Address)))
 		for i, id := range ids {
-			if moved := l.becomes(id, "ACTIVE").Host.Name != hosts[id]; moved != (i == 1) {
-				t.Errorf("server %d has moved: %v\n%s", i, moved, l.dump())
+			if moved := f.becomes(id, "ACTIVE").Host.Name != hosts[id]; moved != (i == 1) {
+				t.Errorf("server %d has moved: %v\n%s", i, moved, f.dump())
 			}
 		}
 	})

@@ -17,13 +17,13 @@ import (
 // wanted; submitting it again changes nothing.
 func TestSubmittedPlanWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
 		submit := func(instances int) (string, *plan.Plan) {
-			l.wantInstances(instances)
-			plan, wanted := l.plan(), l.copySpec()
-			id, err := l.c.Submit(t.Context(), planner.Submitted{
+			f.wantInstances(instances)
+			plan, wanted := f.plan(), f.copySpec()
+			id, err := f.c.Submit(t.Context(), planner.Submitted{
 				Approval: planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, By: "me"},
 				Summary:  "some", Why: []string{"it is much"}, Folder: "/spec",
 			})
@@ -34,12 +34,12 @@ func TestSubmittedPlanWaits(t *testing.T) {
 		}
 		first, _ := submit(1)
 		second, plan := submit(2)
-		before := l.rec.State().Index
+		before := f.rec.State().Index
 		again, _ := submit(2)
 		if first == second || again != second {
 			t.Errorf("ids %s, %s and %s", first, second, again)
 		}
-		st := l.rec.State()
+		st := f.rec.State()
 		kept, ok := st.Plans.Get(second)
 		if !ok || st.Plans.Len() != 1 {
 			t.Fatalf("%d plans wait after index %d", st.Plans.Len(), before)
@@ -47,28 +47,28 @@ func TestSubmittedPlanWaits(t *testing.T) {
 		if diff := cmp.Diff([]string{"it is much"}, kept.Why); diff != "" || kept.From != "/spec" || kept.By != "me" {
 			t.Errorf("%+v %s", kept, diff)
 		}
-		wanted := l.copySpec()
-		approved, err := l.c.Approve(t.Context(), planner.Approval{
+		wanted := f.copySpec()
+		approved, err := f.c.Approve(t.Context(), planner.Approval{
 			Spec: &wanted, Base: plan.Base, Digest: plan.Digest, By: "you", Request: "r", Pending: second,
 		})
 		if err != nil || approved.Stale {
 			t.Fatalf("approve: %+v, %v", approved, err)
 		}
-		if err := l.c.AwaitOperations(t.Context(), approved.Operations); err != nil {
+		if err := f.c.AwaitOperations(t.Context(), approved.Operations); err != nil {
 			t.Fatal(err)
 		}
-		if n := l.rec.State().Plans.Len(); n != 0 {
+		if n := f.rec.State().Plans.Len(); n != 0 {
 			t.Errorf("%d plans wait after the approval", n)
 		}
-		l.checkConverged()
+		f.checkConverged()
 
 		third, _ := submit(1)
 		for range 2 {
-			if err := l.c.Drop(t.Context(), third, "something else was saved", "me"); err != nil {
+			if err := f.c.Drop(t.Context(), third, "something else was saved", "me"); err != nil {
 				t.Error(err)
 			}
 		}
-		if n := l.rec.State().Plans.Len(); n != 0 {
+		if n := f.rec.State().Plans.Len(); n != 0 {
 			t.Errorf("%d plans wait after they were dropped", n)
 		}
 	})
@@ -76,13 +76,13 @@ func TestSubmittedPlanWaits(t *testing.T) {
 
 func TestOversizedPlanIsNotStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.startController()
-		defer l.kill()
+		f := newFleet(t, 1, true)
+		f.startController()
+		defer f.kill()
 		large := &spec.Spec{Stack: "shop", Tenant: true,
 			Keypairs: []spec.Keypair{{Address: "shop/keypair.k", PublicKey: strings.Repeat("x", 4<<20)}}}
-		_, err := l.c.Submit(t.Context(), planner.Submitted{Approval: planner.Approval{Spec: large}})
-		if n := l.rec.State().Chunks.Len(); n > 0 || !strings.Contains(fmt.Sprint(err), "spec_size") {
+		_, err := f.c.Submit(t.Context(), planner.Submitted{Approval: planner.Approval{Spec: large}})
+		if n := f.rec.State().Chunks.Len(); n > 0 || !strings.Contains(fmt.Sprint(err), "spec_size") {
 			t.Errorf("%d chunks, %v", n, err)
 		}
 	})

@@ -17,27 +17,27 @@ import (
 )
 
 // offsite returns a setup in which the instance has two backups by these rules, and the bucket a key.
-func offsite(rules spec.Backup) func(*lab) {
-	return func(l *lab) {
+func offsite(rules spec.Backup) func(*fleet) {
+	return func(f *fleet) {
 		//lint:ignore SA1019 Backups use X25519, the only native key that Debian's age can open.
 		key, err := age.GenerateX25519Identity()
-		l.must(err)
-		secret, err := l.opts.Seal(key.String())
-		l.must(err)
-		l.spec.BackupKeys = []spec.BackupKey{
+		f.must(err)
+		secret, err := f.opts.Seal(key.String())
+		f.must(err)
+		f.spec.BackupKeys = []spec.BackupKey{
 			{Address: "backup_key.main", Name: "main", PrivateKey: secret, Recipient: key.Recipient().String()},
 		}
-		l.spec.Buckets = []spec.Bucket{
+		f.spec.Buckets = []spec.Bucket{
 			{Address: "bucket.far", Name: "far", Endpoint: "http://localhost", Bucket: "far", Key: "backup_key.main"},
 		}
-		l.wantInstances(1)
-		l.volumes(1024, 0)
-		l.apply()
+		f.wantInstances(1)
+		f.volumes(1024, 0)
+		f.apply()
 		b := rules
 		b.Interval, b.Keep, b.FullEvery = 1000*time.Hour, 1, 2
-		l.spec.Instances[0].Backup = &b
-		for l.apply(); l.rec.State().Backups.Len() < 2; {
-			l.backUpNow()
+		f.spec.Instances[0].Backup = &b
+		for f.apply(); f.rec.State().Backups.Len() < 2; {
+			f.backUpNow()
 		}
 		time.Sleep(time.Second) // The next backup is the newest, and prunes these.
 	}
@@ -49,19 +49,15 @@ var (
 	encryptedInPool = offsite(spec.Backup{Pool: "pool.vms", Key: "backup_key.main"})
 )
 
-func (l *lab) bucketDir() string {
-	return filepath.Join(l.opts.Backups.Root, "buckets/http/localhost/far")
-}
-
-func withCopies(t *testing.T, test func(*lab)) {
+func withCopies(t *testing.T, test func(*fleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		copiedToBucket(l)
-		test(l)
-		l.checkBackupFiles()
-		for _, b := range l.rec.State().Backups.All() {
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		copiedToBucket(f)
+		test(f)
+		f.checkBackupFiles()
+		for _, b := range f.rec.State().Backups.All() {
 			if !b.HasManagedCopy() || b.Damage != "" {
 				t.Errorf("in the end there is %+v", b)
 			}
@@ -69,31 +65,31 @@ func withCopies(t *testing.T, test func(*lab)) {
 	})
 }
 
-func (l *lab) verifyNewest() string {
-	in, _ := l.vm(0)
-	l.do(plan.Ask{Action: plan.AskVerifyBackup, Instance: l.rec.State().BackupsOf(in.UUID)[0].Address()})
-	return l.lastOperation(state.TendBackups).Error
+func (f *fleet) verifyNewest() string {
+	in, _ := f.vm(0)
+	f.do(plan.Ask{Action: plan.AskVerifyBackup, Instance: f.rec.State().BackupsOf(in.UUID)[0].Address()})
+	return f.lastOperation(state.TendBackups).Error
 }
 
 func TestOutageOfBucketKeepsItsCopiesAndPrunesTheRest(t *testing.T) {
-	withCopies(t, func(l *lab) {
-		l.must(os.Rename(l.bucketDir(), l.bucketDir()+".away"))
-		l.must(os.WriteFile(l.bucketDir(), nil, 0o600))
-		if got := l.verifyNewest(); !strings.Contains(got, "can't be read") {
-			l.t.Errorf("verify says %q", got)
+	withCopies(t, func(f *fleet) {
+		f.must(os.Rename(f.bucketDir(), f.bucketDir()+".away"))
+		f.must(os.WriteFile(f.bucketDir(), nil, 0o600))
+		if got := f.verifyNewest(); !strings.Contains(got, "can't be read") {
+			f.t.Errorf("verify says %q", got)
 		}
 		for range 3 {
-			if l.do(backUp); !strings.Contains(l.lastOperation(state.TakeSnapshot).Error, "its copy has failed") {
-				l.t.Fatal(l.dump())
+			if f.do(backUp); !strings.Contains(f.lastOperation(state.TakeSnapshot).Error, "its copy has failed") {
+				f.t.Fatal(f.dump())
 			}
 		}
-		if got := l.kindsOfBackups(); got != "FF ii FF" {
-			l.t.Errorf("during the outage the backups are %q", got)
+		if got := f.kindsOfBackups(); got != "FF ii FF" {
+			f.t.Errorf("during the outage the backups are %q", got)
 		}
-		l.must(os.Remove(l.bucketDir()))
-		l.must(os.Rename(l.bucketDir()+".away", l.bucketDir()))
-		if l.backUpNow(); l.kindsOfBackups() != "FF ii" {
-			l.t.Errorf("afterwards the backups are %q", l.kindsOfBackups())
+		f.must(os.Remove(f.bucketDir()))
+		f.must(os.Rename(f.bucketDir()+".away", f.bucketDir()))
+		if f.backUpNow(); f.kindsOfBackups() != "FF ii" {
+			f.t.Errorf("afterwards the backups are %q", f.kindsOfBackups())
 		}
 	})
 }
@@ -101,28 +97,28 @@ func TestOutageOfBucketKeepsItsCopiesAndPrunesTheRest(t *testing.T) {
 func TestDamagedCopyIsFoundAndMadeAgain(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for name, damage := range damages {
-		withCopies(t, func(l *lab) {
-			file := filepath.Join(l.bucketDir(), "np-backup-"+l.backUpNow().ID)
-			l.must(damage(file+".0.qcow2.zst.age", file+".json.age"))
-			if name != "a missing disk" && !strings.Contains(l.verifyNewest(), "no longer counts") { // A list shows that.
-				l.t.Errorf("verify overlooks %s", name)
+		withCopies(t, func(f *fleet) {
+			file := filepath.Join(f.bucketDir(), "np-backup-"+f.backUpNow().ID)
+			f.must(damage(file+".0.qcow2.zst.age", file+".json.age"))
+			if name != "a missing disk" && !strings.Contains(f.verifyNewest(), "no longer counts") { // A list shows that.
+				f.t.Errorf("verify overlooks %s", name)
 			}
-			if l.backUpNow(); l.verifyNewest() != "" || l.kindsOfBackups() != "FF ii" {
-				l.t.Errorf("after %s:\n%s", name, l.dump())
+			if f.backUpNow(); f.verifyNewest() != "" || f.kindsOfBackups() != "FF ii" {
+				f.t.Errorf("after %s:\n%s", name, f.dump())
 			}
 		})
 	}
 }
 
 func TestCopyReplacesLostOriginal(t *testing.T) {
-	withCopies(t, func(l *lab) {
-		l.must(os.RemoveAll(filepath.Join(l.opts.Backups.Root, "daily")))
-		l.do(plan.Ask{Action: plan.AskScanBackups, Instance: "bucket.far"})
-		if l.do(restoreLatest); l.lastOperation(state.Rebuild).Phase != state.Done {
-			l.t.Fatal(l.dump())
+	withCopies(t, func(f *fleet) {
+		f.must(os.RemoveAll(filepath.Join(f.opts.Backups.Root, "daily")))
+		f.do(plan.Ask{Action: plan.AskScanBackups, Instance: "bucket.far"})
+		if f.do(restoreLatest); f.lastOperation(state.Rebuild).Phase != state.Done {
+			f.t.Fatal(f.dump())
 		}
-		if l.backUpNow(); l.kindsOfBackups() != "FF" {
-			l.t.Errorf("the backups are %q", l.kindsOfBackups())
+		if f.backUpNow(); f.kindsOfBackups() != "FF" {
+			f.t.Errorf("the backups are %q", f.kindsOfBackups())
 		}
 	})
 }

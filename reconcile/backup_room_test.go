@@ -16,84 +16,77 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func (l *lab) wantLastFailure(action state.Action, text string) {
-	l.t.Helper()
-	if op := l.lastOperation(action); op.Phase != state.Failed || !strings.Contains(op.Error, text) {
-		l.t.Errorf("it is %s with %q; want a failure with %q", op.Phase, op.Error, text)
-	}
-}
-
 func TestStalledGuestEndsItsBackup(t *testing.T) {
-	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 10 * time.Minute})
+	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(f *fleet) {
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 10 * time.Minute})
 		time.AfterFunc(time.Minute+time.Millisecond, func() { // No look at the pool shows it.
-			l.world.SetPoolFull("kvm1", "", true)
-			l.world.StallGuests("kvm1")
-			l.world.SetPoolFull("kvm1", "", false)
+			f.world.SetPoolFull("kvm1", "", true)
+			f.world.StallGuests("kvm1")
+			f.world.SetPoolFull("kvm1", "", false)
 		})
-		l.do(backUp)
-		l.wantLastFailure(state.TakeSnapshot, "a failed write has paused the guest")
+		f.do(backUp)
+		f.wantLastFailure(state.TakeSnapshot, "a failed write has paused the guest")
 	})
 }
 
 // backingUpIntoPool runs a test with a guest in a pool of the first kind, whose backups go into one of the second.
-func backingUpIntoPool(t *testing.T, kinds []string, test func(*poolLab)) {
+func backingUpIntoPool(t *testing.T, kinds []string, test func(*poolFleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "", kinds)
-		l.world = sim.New(sim.Options{SharedPoolBytes: 1 << 30})
-		l.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, Pool: "pool.other"}
-		l.startController()
-		defer l.kill()
-		test(l)
+		f := newPoolFleet(t, "", kinds)
+		f.world = sim.New(sim.Options{SharedPoolBytes: 1 << 30})
+		f.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, Pool: "pool.other"}
+		f.startController()
+		defer f.kill()
+		test(f)
 	})
 }
 
 func TestDiskMayBeLargerThanThePoolOfItsBackups(t *testing.T) {
-	backingUpIntoPool(t, []string{"lvm", "nfs"}, func(l *poolLab) {
-		l.spec.Volumes[0].Size = 2048
-		l.settle("create")
-		l.backUpNow()
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "CopyVolume", After: 10 * time.Minute})
-		time.AfterFunc(time.Minute, func() { l.world.SetPoolFull("kvm1", "/srv/nfs", true) })
-		l.do(backUp)
-		l.wantLastFailure(state.TakeSnapshot, "must keep the files of the backup")
+	backingUpIntoPool(t, []string{"lvm", "nfs"}, func(f *poolFleet) {
+		f.spec.Volumes[0].Size = 2048
+		f.settle("create")
+		f.backUpNow()
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "CopyVolume", After: 10 * time.Minute})
+		time.AfterFunc(time.Minute, func() { f.world.SetPoolFull("kvm1", "/srv/nfs", true) })
+		f.do(backUp)
+		f.wantLastFailure(state.TakeSnapshot, "must keep the files of the backup")
 	})
 }
 
 func TestRestoreOnAHostCountsTheReplicasOfCeph(t *testing.T) {
-	backingUpIntoPool(t, []string{"rbd", "own"}, func(l *poolLab) {
-		l.settle("create")
-		l.backUpNow()
-		l.spec.Pools = slices.Clone(l.spec.Pools) // The controller has the old list.
-		ceph := *l.spec.Pools[0].Ceph
-		ceph.Replicas, l.spec.Pools[0].Ceph = 1e5, &ceph
-		l.apply()
-		l.do(restoreLatest)
-		l.wantLastFailure(state.Rebuild, "copying root takes up to")
+	backingUpIntoPool(t, []string{"rbd", "own"}, func(f *poolFleet) {
+		f.settle("create")
+		f.backUpNow()
+		f.spec.Pools = slices.Clone(f.spec.Pools) // The controller has the old list.
+		ceph := *f.spec.Pools[0].Ceph
+		ceph.Replicas, f.spec.Pools[0].Ceph = 1e5, &ceph
+		f.apply()
+		f.do(restoreLatest)
+		f.wantLastFailure(state.Rebuild, "copying root takes up to")
 	})
 }
 
 func TestFullStoreIsPrunedByTheLoweredRules(t *testing.T) {
-	withRules(t, spec.Backup{Keep: 3, FullEvery: 1, Pool: "pool.vms"}, func(l *lab) {
-		oldest, kept, newest := l.backUpNow(), l.backUpNow(), l.backUpNow()
+	withRules(t, spec.Backup{Keep: 3, FullEvery: 1, Pool: "pool.vms"}, func(f *fleet) {
+		oldest, kept, newest := f.backUpNow(), f.backUpNow(), f.backUpNow()
 		failWith := func(cause string) string {
-			l.must(l.world.Do("fail * UploadVolume err=" + cause))
-			defer l.world.ClearFaults("")
-			l.do(backUp)
-			return l.lastOperation(state.TakeSnapshot).Error
+			f.must(f.world.Do("fail * UploadVolume err=" + cause))
+			defer f.world.ClearFaults("")
+			f.do(backUp)
+			return f.lastOperation(state.TakeSnapshot).Error
 		}
 		failWith("nospace")
-		l.wantKept(oldest, true)
-		l.spec.Instances[0].Backup.Keep = 2
-		l.apply()
+		f.wantKept(oldest, true)
+		f.spec.Instances[0].Backup.Keep = 2
+		f.apply()
 		failWith("refused")
-		l.wantKept(oldest, true)
+		f.wantKept(oldest, true)
 		if message := failWith("nospace"); !strings.Contains(message, "or delete some") {
-			l.t.Errorf("the backup fails with %q", message)
+			f.t.Errorf("the backup fails with %q", message)
 		}
-		l.wantKept(oldest, false)
-		l.wantKept(kept, true)
-		l.wantKept(newest, true)
+		f.wantKept(oldest, false)
+		f.wantKept(kept, true)
+		f.wantKept(newest, true)
 	})
 }
 
@@ -116,14 +109,14 @@ func TestStreamWarnsWhereItsDeathCouldPauseTheGuest(t *testing.T) {
 		poolMiB spec.MiB
 		warns   bool
 	}{{0, 400, true}, {2, 400, true}, {3, 400, false}, {0, 2048, false}} {
-		withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
-			l.kill()
-			l.opts.Cluster = healthyServers{count: c.servers}
-			l.startController()
-			l.spec.Hosts = slices.Clone(l.spec.Hosts)
-			l.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 16, RAM: 65536, Disk: c.poolMiB}
-			l.apply()
-			said := l.saidDuring(func() { l.backUpNow() })
+		withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(f *fleet) {
+			f.kill()
+			f.opts.Cluster = healthyServers{count: c.servers}
+			f.startController()
+			f.spec.Hosts = slices.Clone(f.spec.Hosts)
+			f.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 16, RAM: 65536, Disk: c.poolMiB}
+			f.apply()
+			said := f.saidDuring(func() { f.backUpNow() })
 			if strings.Contains(said, "if novaplan dies during this copy") != c.warns {
 				t.Errorf("%+v: the backup says %q", c, said)
 			}

@@ -15,41 +15,41 @@ import (
 )
 
 // withNAS runs a test with a guest on a local disk of kvm1, whose backups go to a shared pool.
-func withNAS(t *testing.T, test func(*lab)) {
-	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
-		l.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, Pool: l.addPoolOfTheOtherKind()}
-		l.apply()
-		test(l)
+func withNAS(t *testing.T, test func(*fleet)) {
+	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(f *fleet) {
+		f.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, Pool: f.addPoolOfTheOtherKind()}
+		f.apply()
+		test(f)
 	})
 }
 
 // beginStoring returns a backup whose compression into the NAS takes an hour.
-func (l *lab) beginStoring() (id string) {
-	l.t.Helper()
-	l.must(l.world.Do("delay * CopyVolume 1h"))
-	l.asks = []plan.Ask{backUp}
-	id = l.approve()[0]
+func (f *fleet) beginStoring() (id string) {
+	f.t.Helper()
+	f.must(f.world.Do("delay * CopyVolume 1h"))
+	f.asks = []plan.Ask{backUp}
+	id = f.approve()[0]
 	time.Sleep(30 * time.Second)
-	l.world.ClearFaults("")
-	if op, _ := l.rec.State().Operations.Get(id); !op.IsStoring() {
-		l.t.Fatal(l.dump())
+	f.world.ClearFaults("")
+	if op, _ := f.rec.State().Operations.Get(id); !op.IsStoring() {
+		f.t.Fatal(f.dump())
 	}
 	return id
 }
 
 func TestNASHangsWhileABackupIsCompressed(t *testing.T) {
-	withNAS(t, func(l *lab) {
-		id := l.beginStoring()
-		defer l.startDriftController(driftcontrol.Options{})()
-		l.world.SetPoolHung("kvm1", "/srv/other", true)
-		l.wantRestart()
+	withNAS(t, func(f *fleet) {
+		id := f.beginStoring()
+		defer f.startDriftController(driftcontrol.Options{})()
+		f.world.SetPoolHung("kvm1", "/srv/other", true)
+		f.wantRestart()
 		time.Sleep(5 * time.Minute)
-		if op, _ := l.rec.State().Operations.Get(id); op.Phase != state.Failed || !strings.Contains(op.Error, "hangs") {
-			l.t.Errorf("the backup doesn't fail for its pool\n%s", l.dump())
+		if op, _ := f.rec.State().Operations.Get(id); op.Phase != state.Failed || !strings.Contains(op.Error, "hangs") {
+			f.t.Errorf("the backup doesn't fail for its pool\n%s", f.dump())
 		}
-		for _, d := range l.world.Truth().Disks {
+		for _, d := range f.world.Truth().Disks {
 			if strings.Contains(d.Name, "-scratch-") {
-				l.t.Errorf("%s is left beside the guest's disk", d.Path)
+				f.t.Errorf("%s is left beside the guest's disk", d.Path)
 			}
 		}
 	})
@@ -57,72 +57,72 @@ func TestNASHangsWhileABackupIsCompressed(t *testing.T) {
 
 // The host may still be writing a file whose copy can't be ended.
 func TestFailedBackupLeavesItsTrashAlone(t *testing.T) {
-	withNAS(t, func(l *lab) {
-		l.beginStoring()
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "EndCopy"})
-		l.cancelOpen()
+	withNAS(t, func(f *fleet) {
+		f.beginStoring()
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "EndCopy"})
+		f.cancelOpen()
 		time.Sleep(5 * time.Minute)
 		inStore := 0
-		for _, trash := range l.rec.State().Trash.All() {
+		for _, trash := range f.rec.State().Trash.All() {
 			for _, d := range trash.Disks {
 				inStore += strings.Count(d.Path, "/srv/other/")
-				if _, err := l.world.ReadFile("kvm1", d.Path); err != nil {
-					l.t.Errorf("a file of the trash is deleted: %v", err)
+				if _, err := f.world.ReadFile("kvm1", d.Path); err != nil {
+					f.t.Errorf("a file of the trash is deleted: %v", err)
 				}
 			}
 		}
-		if inStore == 0 || l.rec.State().OpenOperations() > 0 {
-			l.t.Errorf("the backup goes on, or has trashed nothing in its store\n%s", l.dump())
+		if inStore == 0 || f.rec.State().OpenOperations() > 0 {
+			f.t.Errorf("the backup goes on, or has trashed nothing in its store\n%s", f.dump())
 		}
 	})
 }
 
 func TestGuestLeavesWhileItsBackupIsCompressed(t *testing.T) {
-	withNAS(t, func(l *lab) {
-		id := l.beginStoring()
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+	withNAS(t, func(f *fleet) {
+		id := f.beginStoring()
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 		time.Sleep(5 * time.Minute)
-		if _, host := l.vm(0); host != 2 {
-			l.t.Fatalf("the drain waits\n%s", l.dump())
+		if _, host := f.vm(0); host != 2 {
+			f.t.Fatalf("the drain waits\n%s", f.dump())
 		}
-		l.must(l.c.AwaitOperations(l.t.Context(), []string{id}))
-		l.do(restoreLatest)
-		l.checkConverged()
+		f.must(f.c.AwaitOperations(f.t.Context(), []string{id}))
+		f.do(restoreLatest)
+		f.checkConverged()
 	})
 }
 
 func TestPruningLeavesARemovedHostAlone(t *testing.T) {
-	withNAS(t, func(l *lab) {
-		old := l.backUpNow()
-		l.setMode(1, spec.ModeDrain)
-		l.apply()
-		l.spec.Hosts = l.spec.Hosts[1:]
-		l.apply()
-		l.backUpNow()
-		if _, kept := l.rec.State().Backups.Get(old.ID); kept {
-			l.t.Errorf("%s isn't pruned", old.ID)
+	withNAS(t, func(f *fleet) {
+		old := f.backUpNow()
+		f.setMode(1, spec.ModeDrain)
+		f.apply()
+		f.spec.Hosts = f.spec.Hosts[1:]
+		f.apply()
+		f.backUpNow()
+		if _, kept := f.rec.State().Backups.Get(old.ID); kept {
+			f.t.Errorf("%s isn't pruned", old.ID)
 		}
-		if claim, err := l.openHost(1).GetClaim(l.t.Context()); !errors.Is(err, hypervisor.ErrNotFound) {
-			l.t.Errorf("the host that has left has the claim %+v: %v", claim, err)
+		if claim, err := f.openHost(1).GetClaim(f.t.Context()); !errors.Is(err, hypervisor.ErrNotFound) {
+			f.t.Errorf("the host that has left has the claim %+v: %v", claim, err)
 		}
 	})
 }
 
 func TestCancelDuringTheReleaseEndsOnlyTheBackup(t *testing.T) {
-	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
-		l.backUpNow()
-		l.backUpNow()
-		l.must(l.world.Do("delay * DropMarks 50s"))
-		l.asks = []plan.Ask{backUp}
-		l.approve()
+	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(f *fleet) {
+		f.backUpNow()
+		f.backUpNow()
+		f.must(f.world.Do("delay * DropMarks 50s"))
+		f.asks = []plan.Ask{backUp}
+		f.approve()
 		time.Sleep(30 * time.Second)
-		l.world.ClearFaults("")
-		l.cancelOpen()
+		f.world.ClearFaults("")
+		f.cancelOpen()
 		time.Sleep(5 * time.Minute)
-		if len(l.ran) > 0 || l.rec.State().OpenOperations() > 0 {
-			l.t.Fatalf("the controller has stopped, or the backup goes on\n%s", l.dump())
+		if len(f.ran) > 0 || f.rec.State().OpenOperations() > 0 {
+			f.t.Fatalf("the controller has stopped, or the backup goes on\n%s", f.dump())
 		}
-		l.backUpNow()
+		f.backUpNow()
 	})
 }

@@ -10,32 +10,32 @@ import (
 )
 
 func TestDisturbedStreamMakesNoBackup(t *testing.T) {
-	for want, disturb := range map[string]func(*lab){
-		"make room there": func(l *lab) {
-			l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 10 * time.Minute})
-			time.AfterFunc(time.Minute, func() { l.world.SetPoolFull("kvm1", "", true) })
+	for want, disturb := range map[string]func(*fleet){
+		"make room there": func(f *fleet) {
+			f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 10 * time.Minute})
+			time.AfterFunc(time.Minute, func() { f.world.SetPoolFull("kvm1", "", true) })
 		},
 		// All bytes have arrived by then.
-		"simulated fault": func(l *lab) { l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StreamDisks"}) },
+		"simulated fault": func(f *fleet) { f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StreamDisks"}) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 1, false)
-			l.startController()
-			defer l.kill()
-			backedUpTwice(l)
-			before := l.kindsOfBackups()
-			disturb(l)
-			l.do(backUp)
-			if got := l.kindsOfBackups(); got != before || !strings.Contains(l.dump(), want) {
-				t.Errorf("the backups %q have become %q, or nothing says %q\n%s", before, got, want, l.dump())
+			f := newFleet(t, 1, false)
+			f.startController()
+			defer f.kill()
+			backedUpTwice(f)
+			before := f.kindsOfBackups()
+			disturb(f)
+			f.do(backUp)
+			if got := f.kindsOfBackups(); got != before || !strings.Contains(f.dump(), want) {
+				t.Errorf("the backups %q have become %q, or nothing says %q\n%s", before, got, want, f.dump())
 			}
-			l.world.ClearFaults("")
-			l.world.SetPoolFull("kvm1", "", false)
-			l.do(backUp)
-			if got := l.kindsOfBackups(); got != "FF" {
+			f.world.ClearFaults("")
+			f.world.SetPoolFull("kvm1", "", false)
+			f.do(backUp)
+			if got := f.kindsOfBackups(); got != "FF" {
 				t.Errorf("after the next try the backups are %q", got)
 			}
-			l.checkInvariants()
+			f.checkInvariants()
 		})
 	}
 }

@@ -12,91 +12,84 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 )
 
-func (l *lab) filesOfSums() []string {
-	files, err := filepath.Glob(filepath.Join(l.opts.Backups.Root, "daily", "*.sums"))
-	l.must(err)
+func (f *fleet) filesOfSums() []string {
+	files, err := filepath.Glob(filepath.Join(f.opts.Backups.Root, "daily", "*.sums"))
+	f.must(err)
 	return files
-}
-
-// loseSums deletes the lists of checksums, so that the next backup can compare no disk.
-func (l *lab) loseSums() {
-	for _, file := range l.filesOfSums() {
-		l.must(os.Remove(file))
-	}
 }
 
 // backUpAs makes a backup with a letter for each disk: F if it is full, i if a bitmap had its changes, and c if it was
 // compared. It returns the backup, and a function that restores it and checks the guest's data.
-func (l *poolLab) backUpAs(want string) (*state.Backup, func()) {
-	l.t.Helper()
-	saved := slices.Clone(l.data)
-	l.settle("a backup", backUp)
-	b, got := l.rec.State().BackupsOf(l.only().UUID)[0], ""
+func (f *poolFleet) backUpAs(want string) (*state.Backup, func()) {
+	f.t.Helper()
+	saved := slices.Clone(f.data)
+	f.settle("a backup", backUp)
+	b, got := f.rec.State().BackupsOf(f.only().UUID)[0], ""
 	for _, d := range b.Disks {
 		got += map[[2]bool]string{{}: "F", {true}: "i", {true, true}: "c"}[[2]bool{d.Incremental, d.Compared}]
 	}
 	if got != want {
-		l.t.Fatalf("the backup is %q, want %q\n%s", got, want, l.dump())
+		f.t.Fatalf("the backup is %q, want %q\n%s", got, want, f.dump())
 	}
 	return b, func() {
-		l.data = saved
-		l.settle("a restore", plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Name: b.ID})
+		f.data = saved
+		f.settle("a restore", plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Name: b.ID})
 	}
 }
 
 // withLongChains starts a guest in a pool of that kind, whose backups are all kept.
-func withLongChains(t *testing.T, kind string) *poolLab {
-	l := newPoolLab(t, "", []string{kind})
-	l.startController()
-	l.settle("create")
-	l.spec.Instances[0].Host = ""
-	l.keepBackups()
-	l.spec.Instances[0].Backup.FullEvery, l.spec.Instances[0].Backup.Keep = 20, 20
-	return l
+func withLongChains(t *testing.T, kind string) *poolFleet {
+	f := newPoolFleet(t, "", []string{kind})
+	f.startController()
+	f.settle("create")
+	f.spec.Instances[0].Host = ""
+	f.keepBackups()
+	f.spec.Instances[0].Backup.FullEvery, f.spec.Instances[0].Backup.Keep = 20, 20
+	return f
 }
 
 func TestDrainsAndCrashesStoreNoDiskAgain(t *testing.T) {
 	for _, kind := range []string{"local", "rbd"} {
 		synctest.Test(t, func(t *testing.T) {
-			l := withLongChains(t, kind)
-			defer l.kill()
-			l.backUpAs("FF")
-			l.backUpAs("ii")
-			l.settle("a migration", askVM(plan.AskMigrate))
-			_, restoreMoved := l.backUpAs("cc")
-			l.backUpAs("ii")
+			f := withLongChains(t, kind)
+			defer f.kill()
+			f.backUpAs("FF")
+			f.backUpAs("ii")
+			f.settle("a migration", askVM(plan.AskMigrate))
+			_, restoreMoved := f.backUpAs("cc")
+			f.backUpAs("ii")
 			if kind == "rbd" { // A simulated qcow2 file keeps its bitmap.
-				h := l.world.OpenDirect(l.only().Host.Short())
-				l.must(h.DestroyDomain(t.Context(), l.only().UUID))
-				l.must(h.StartDomain(t.Context(), l.only().UUID))
+				h := f.world.OpenDirect(f.only().Host.Short())
+				f.must(h.DestroyDomain(t.Context(), f.only().UUID))
+				f.must(h.StartDomain(t.Context(), f.only().UUID))
 			} else {
-				l.settle("another migration", askVM(plan.AskMigrate))
+				f.settle("another migration", askVM(plan.AskMigrate))
 			}
-			l.backUpAs("cc")
-			_, restoreLast := l.backUpAs("ii")
+			f.backUpAs("cc")
+			_, restoreLast := f.backUpAs("ii")
 			restoreMoved()
 			restoreLast()
-			_, restoreRestored := l.backUpAs("cc")
+			_, restoreRestored := f.backUpAs("cc")
 			restoreRestored()
-			l.checkBackupFiles()
+			f.checkBackupFiles()
 		})
 	}
 }
 
 func TestDamagedListCostsAFullCopyOfItsDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := withLongChains(t, "rbd")
-		defer l.kill()
-		first, _ := l.backUpAs("FF")
-		second, _ := l.backUpAs("ii")
+		f := withLongChains(t, "rbd")
+		defer f.kill()
+		first, _ := f.backUpAs("FF")
+		second, _ := f.backUpAs("ii")
 		file := func(b *state.Backup) string {
-			return filepath.Join(l.opts.Backups.Root, "daily", backup.SumsFile(b.ID, 0))
+			return filepath.Join(f.opts.Backups.Root, "daily", backup.SumsFile(b.ID, 0))
 		}
 		other, err := os.ReadFile(file(first))
-		l.must(err)
-		l.must(os.WriteFile(file(second), other, 0o600))
-		l.settle("a migration", askVM(plan.AskMigrate))
-		b, restore := l.backUpAs("Fc")
+		f.must(err)
+		f.must(os.WriteFile(file(second), other, 0o600))
+		f.settle("a migration", askVM(plan.AskMigrate))
+		b, restore := f.backUpAs("Fc")
 		if b.Disks[0].WhyFull != state.FullMoved {
 			t.Errorf("the reason is %q", b.Disks[0].WhyFull)
 		}

@@ -14,15 +14,15 @@ func TestBackupRecordsThatAnOlderOneFailedVerification(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for _, isBroken := range []bool{false, true} {
 		rules := spec.Backup{Interval: 60 * 24 * time.Hour, Keep: 3, FullEvery: 1, Folder: "daily", VerifyBudget: 1000}
-		withRules(t, rules, func(l *lab) {
-			if old := l.backUpNow(); isBroken {
-				l.breakBackup(old, damages["an overwritten disk"])
+		withRules(t, rules, func(f *fleet) {
+			if old := f.backUpNow(); isBroken {
+				f.breakBackup(old, damages["an overwritten disk"])
 			}
 			time.Sleep(rules.Interval * 2)
-			l.apply()
-			op := l.lastOperation(state.TakeSnapshot)
+			f.apply()
+			op := f.lastOperation(state.TakeSnapshot)
 			if op.Phase != state.Done || slices.Contains(op.Steps, state.StepUnverified) != isBroken {
-				l.t.Errorf("broken %t: %+v", isBroken, op)
+				f.t.Errorf("broken %t: %+v", isBroken, op)
 			}
 		})
 	}

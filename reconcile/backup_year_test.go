@@ -26,7 +26,7 @@ const (
 
 // year is a fleet that is backed up each night, with the retention of the manual.
 type year struct {
-	*lab
+	*fleet
 	night   int
 	written uint32              // the last value that a guest has written
 	content map[string]sim.Data // of the disk, by the ID of its backup
@@ -72,7 +72,7 @@ func TestYearOfNights(t *testing.T) {
 }
 
 func newYear(t *testing.T) *year {
-	y := &year{lab: newLab(t, 2, false), content: map[string]sim.Data{}}
+	y := &year{fleet: newFleet(t, 2, false), content: map[string]sim.Data{}}
 	y.world, y.opts.Retry = sim.New(sim.Options{BlockBytes: yearBlockBytes}), time.Hour
 	y.rec = cluster.NewMemoryFrom(state.State{}, time.Now) // The cluster's ID decides the UUIDs, which stagger chains.
 	y.mustCommit(state.Command{Bootstrap: &state.Bootstrap{

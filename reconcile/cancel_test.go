@@ -20,17 +20,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// cancelOpen cancels all open operations.
-func (l *lab) cancelOpen() {
-	c := &state.Cancel{Running: true, Reason: state.CancelledByHand + " by test"}
-	for op := range l.rec.State().Open() {
-		c.Operations = append(c.Operations, op.ID)
-	}
-	if result, err := l.rec.Propose(l.t.Context(), state.Command{Cancel: c}); err != nil || result.Refused != nil {
-		l.t.Errorf("cancel: %v, %v", err, result.Refused)
-	}
-}
-
 // cancel doesn't wait for the loop's next scan, so that the abort arrives before the step.
 func (tr *trial) cancel() (err error) {
 	if tr.runs() {
@@ -116,14 +105,14 @@ func cancelAfterCrash(t *testing.T, s scenario, c cell) {
 func TestCancelStalledMigration(t *testing.T) {
 	for _, changesLeader := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, false)
-			l.startController()
-			defer l.kill()
-			l.wantInstances(2)
-			l.apply()
-			l.world.Inject(sim.Fault{Kind: sim.Choke, Host: "kvm1", Method: "Migrate"})
-			l.setMode(1, spec.ModeDrain)
-			progress, ids := l.c.Follow(t.Context()), l.approve()
+			f := newFleet(t, 2, false)
+			f.startController()
+			defer f.kill()
+			f.wantInstances(2)
+			f.apply()
+			f.world.Inject(sim.Fault{Kind: sim.Choke, Host: "kvm1", Method: "Migrate"})
+			f.setMode(1, spec.ModeDrain)
+			progress, ids := f.c.Follow(t.Context()), f.approve()
 			var warnings atomic.Int32
 			go func() {
 				for p := range progress {
@@ -133,20 +122,20 @@ func TestCancelStalledMigration(t *testing.T) {
 				}
 			}()
 			time.Sleep(3 * time.Minute)
-			if p := l.c.Transfer(ids[0]); warnings.Load() != 1 || p == nil || p.Stalled < time.Minute {
+			if p := f.c.Transfer(ids[0]); warnings.Load() != 1 || p == nil || p.Stalled < time.Minute {
 				t.Errorf("%d warnings, and the transfer is %+v", warnings.Load(), p)
 			}
 			if changesLeader {
-				l.kill()
+				f.kill()
 			}
-			if l.cancelOpen(); changesLeader {
-				l.startController()
+			if f.cancelOpen(); changesLeader {
+				f.startController()
 			}
 			time.Sleep(time.Minute)
-			if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked || l.runningByHost()["kvm1"] != 1 {
-				t.Errorf("it is not undone\n%s", l.dump())
+			if op, _ := f.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked || f.runningByHost()["kvm1"] != 1 {
+				t.Errorf("it is not undone\n%s", f.dump())
 			}
-			l.checkInvariants()
+			f.checkInvariants()
 		})
 	}
 }
@@ -154,21 +143,21 @@ func TestCancelStalledMigration(t *testing.T) {
 // A cancellation interrupts a mirror that hangs. Its target goes to the trash if QEMU can't let go of it.
 func TestCancelHangingMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "", []string{"own", "rbd"})
-		l.startController()
-		defer l.kill()
-		l.settle("create")
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "MirrorDisk", After: time.Hour})
-		l.spec.Instances[0].Pool = "pool.other"
-		ids := l.approve()
+		f := newPoolFleet(t, "", []string{"own", "rbd"})
+		f.startController()
+		defer f.kill()
+		f.settle("create")
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "MirrorDisk", After: time.Hour})
+		f.spec.Instances[0].Pool = "pool.other"
+		ids := f.approve()
 		time.Sleep(time.Minute)
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "EndCopy", Err: hypervisor.ErrCopyEnding})
-		l.cancelOpen()
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "EndCopy", Err: hypervisor.ErrCopyEnding})
+		f.cancelOpen()
 		time.Sleep(time.Minute)
-		st := l.rec.State()
+		st := f.rec.State()
 		if op, _ := st.Operations.Get(ids[0]); op.Phase != state.Revoked || st.Trash.Len() != 1 ||
-			l.only().Phase != state.Active || !slices.Equal(l.readAll(), l.data) {
-			t.Errorf("it is not undone\n%s", l.dump())
+			f.only().Phase != state.Active || !slices.Equal(f.readAll(), f.data) {
+			t.Errorf("it is not undone\n%s", f.dump())
 		}
 	})
 }
@@ -176,34 +165,34 @@ func TestCancelHangingMove(t *testing.T) {
 // The directory fills up during the mirror, so the undo can write nothing there.
 func TestCancelMoveIntoAFullDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "", []string{"own", "nfs"})
-		l.startController()
-		defer l.kill()
-		l.settle("create")
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "MirrorDisk", After: time.Hour})
-		l.spec.Instances[0].Pool = "pool.other"
-		ids := l.approve()
+		f := newPoolFleet(t, "", []string{"own", "nfs"})
+		f.startController()
+		defer f.kill()
+		f.settle("create")
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "MirrorDisk", After: time.Hour})
+		f.spec.Instances[0].Pool = "pool.other"
+		ids := f.approve()
 		time.Sleep(time.Minute)
 		hasCopy := func() bool {
-			return slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool {
-				return strings.HasPrefix(d.Path, "/srv/nfs/np-"+l.only().UUID)
+			return slices.ContainsFunc(f.world.Truth().Disks, func(d sim.DiskTruth) bool {
+				return strings.HasPrefix(d.Path, "/srv/nfs/np-"+f.only().UUID)
 			})
 		}
 		if !hasCopy() {
-			t.Fatal(l.dump())
+			t.Fatal(f.dump())
 		}
-		l.world.SetPoolFull("kvm1", "/srv/nfs", true)
-		l.cancelOpen()
+		f.world.SetPoolFull("kvm1", "/srv/nfs", true)
+		f.cancelOpen()
 		time.Sleep(time.Minute)
-		if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked || hasCopy() || l.runningTotal() != 1 {
-			t.Errorf("it is not undone\n%s", l.dump())
+		if op, _ := f.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked || hasCopy() || f.runningTotal() != 1 {
+			t.Errorf("it is not undone\n%s", f.dump())
 		}
-		l.checkSees("after the cancellation", l.data)
-		l.world.ClearFaults("*")
-		l.world.SetPoolFull("kvm1", "/srv/nfs", false)
-		l.apply()
-		if l.checkSees("after the move", l.data); l.only().Pool.Path != "/srv/nfs" {
-			t.Error(l.dump())
+		f.checkSees("after the cancellation", f.data)
+		f.world.ClearFaults("*")
+		f.world.SetPoolFull("kvm1", "/srv/nfs", false)
+		f.apply()
+		if f.checkSees("after the move", f.data); f.only().Pool.Path != "/srv/nfs" {
+			t.Error(f.dump())
 		}
 	})
 }
@@ -211,20 +200,20 @@ func TestCancelMoveIntoAFullDirectory(t *testing.T) {
 // A label that Ceph keeps for somebody's snapshot holds nothing open, and no longer describes its file.
 func TestUndeletableLabel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "", []string{"rbd"})
-		l.startController()
-		defer l.kill()
-		l.settle("create")
-		v, _ := l.rec.State().Volumes.Get(string(l.spec.Volumes[0].Address))
-		label, h, pool := operation.VolumeLabel(l.rec.State(), v), l.openHost(1), disk.HostPool(v.Pool)
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DeleteVolume", Err: hypervisor.ErrState})
-		l.volumes(0)
-		l.apply()
-		l.must(l.c.Housekeeping(t.Context()))
+		f := newPoolFleet(t, "", []string{"rbd"})
+		f.startController()
+		defer f.kill()
+		f.settle("create")
+		v, _ := f.rec.State().Volumes.Get(string(f.spec.Volumes[0].Address))
+		label, h, pool := operation.VolumeLabel(f.rec.State(), v), f.openHost(1), disk.HostPool(v.Pool)
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DeleteVolume", Err: hypervisor.ErrState})
+		f.volumes(0)
+		f.apply()
+		f.must(f.c.Housekeeping(t.Context()))
 		if _, err := operation.ReadLabel(t.Context(), h, pool, label.Name()); !errors.Is(err, disk.ErrImage) {
 			t.Errorf("the label of a deleted volume reads with %v", err)
 		}
-		l.must(label.Write(t.Context(), h, pool))
+		f.must(label.Write(t.Context(), h, pool))
 		if _, err := operation.ReadLabel(t.Context(), h, pool, label.Name()); err != nil {
 			t.Errorf("written again, it reads with %v", err)
 		}

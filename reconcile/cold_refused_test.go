@@ -14,43 +14,43 @@ import (
 )
 
 // movesTo2 moves the only instance cold to kvm2, which passes the trial and then refuses to start it.
-func (l *lab) movesTo2() {
-	l.t.Helper()
-	l.wantInstances(1)
-	l.applyOnFirst()
-	l.kill()
-	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+func (f *fleet) movesTo2() {
+	f.t.Helper()
+	f.wantInstances(1)
+	f.applyOnFirst()
+	f.kill()
+	f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		if op.To == "host.kvm2" && step == "trial" && when == operation.After {
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
 		}
 	}
-	l.startController()
-	l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm2", Cold: true}}
-	l.apply()
+	f.startController()
+	f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm2", Cold: true}}
+	f.apply()
 }
 
 // TestGuestThatCannotStartThereStays: it runs on its source again, with the disks that it had.
 func TestGuestThatCannotStartThereStays(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, shared)
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.applyOnFirst()
-			before, _ := l.rec.State().Instances.Get("instance.vm[0]")
-			written, err := l.world.WriteDisk("kvm1", before.UUID, 0, 7)
-			l.must(err)
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
-			l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: before.Address, Cold: true}}
-			l.apply()
-			l.checkInvariants()
-			l.checkPlanEmpty()
-			after, _ := l.rec.State().Instances.Get("instance.vm[0]")
-			sees, err := l.world.ReadDisk("kvm1", before.UUID, 0)
+			f := newFleet(t, 2, shared)
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.applyOnFirst()
+			before, _ := f.rec.State().Instances.Get("instance.vm[0]")
+			written, err := f.world.WriteDisk("kvm1", before.UUID, 0, 7)
+			f.must(err)
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
+			f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: before.Address, Cold: true}}
+			f.apply()
+			f.checkInvariants()
+			f.checkPlanEmpty()
+			after, _ := f.rec.State().Instances.Get("instance.vm[0]")
+			sees, err := f.world.ReadDisk("kvm1", before.UUID, 0)
 			if err != nil || sees != written || !slices.Equal(after.Disks, before.Disks) ||
-				l.runningByHost()["kvm1"] != 1 {
-				t.Errorf("it sees %v, %v\n%s", sees, err, l.dump())
+				f.runningByHost()["kvm1"] != 1 {
+				t.Errorf("it sees %v, %v\n%s", sees, err, f.dump())
 			}
 		})
 	}
@@ -60,38 +60,38 @@ func TestGuestThatCannotStartThereStays(t *testing.T) {
 // stopped and the failure is reported. Later plans can start or move it.
 func TestDestinationRefusesToStart(t *testing.T) {
 	for _, shared := range []bool{true, false} {
-		for name, next := range map[string]func(*lab){
-			"it starts there later": func(l *lab) { l.world.ClearFaults("*") },
-			"it goes back": func(l *lab) {
-				l.asks = []plan.Ask{
+		for name, next := range map[string]func(*fleet){
+			"it starts there later": func(f *fleet) { f.world.ClearFaults("*") },
+			"it goes back": func(f *fleet) {
+				f.asks = []plan.Ask{
 					{Action: plan.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm1", Cold: true},
 				}
-				l.apply()
+				f.apply()
 			},
 		} {
 			t.Run(name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := newLab(t, 2, shared)
-					l.startController()
-					defer l.kill()
-					l.movesTo2()
-					l.checkInvariants()
-					in, _ := l.rec.State().Instances.Get("instance.vm[0]")
+					f := newFleet(t, 2, shared)
+					f.startController()
+					defer f.kill()
+					f.movesTo2()
+					f.checkInvariants()
+					in, _ := f.rec.State().Instances.Get("instance.vm[0]")
 					var move *state.Operation
-					for _, op := range l.rec.State().Operations.All() {
+					for _, op := range f.rec.State().Operations.All() {
 						if op.Action == state.Migrate {
 							move = op
 						}
 					}
 					if in.Host != "host.kvm2" || in.Phase != state.Active || move.Phase != state.Failed ||
-						!strings.Contains(move.Error, "start: ") || l.runningTotal() != 0 {
-						t.Fatalf("%+v\n%s", move, l.dump())
+						!strings.Contains(move.Error, "start: ") || f.runningTotal() != 0 {
+						t.Fatalf("%+v\n%s", move, f.dump())
 					}
-					next(l)
-					l.apply()
-					l.checkPlanEmpty()
-					if l.runningTotal() != 1 {
-						t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
+					next(f)
+					f.apply()
+					f.checkPlanEmpty()
+					if f.runningTotal() != 1 {
+						t.Errorf("guests run on %v\n%s", f.runningByHost(), f.dump())
 					}
 				})
 			})
@@ -103,16 +103,16 @@ func TestDestinationRefusesToStart(t *testing.T) {
 func TestKillWhileDestinationRefuses(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.CI)
 	for name, shared := range map[string]bool{"shared": true, "local": false} {
-		s := scenario{name, shared, func(l *lab) { l.wantInstances(1); l.applyOnFirst() }, func(l *lab) {
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
-			l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm", Host: "host.kvm2", Cold: true}}
+		s := scenario{name, shared, func(f *fleet) { f.wantInstances(1); f.applyOnFirst() }, func(f *fleet) {
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
+			f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm", Host: "host.kvm2", Cold: true}}
 		}, 1}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			killAtEach(t, s, func(l *lab) {
-				l.world.ClearFaults("*")
-				l.apply()
-				l.checkPlanEmpty()
+			killAtEach(t, s, func(f *fleet) {
+				f.world.ClearFaults("*")
+				f.apply()
+				f.checkPlanEmpty()
 			})
 		})
 	}

@@ -24,15 +24,15 @@ func TestColdMigrationPassesTheControllerOnlyIfItMust(t *testing.T) {
 		"always broken":  {sim.Fault{Kind: sim.Drop, Method: "SendVolume"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
+			inFleet(t, func(t *testing.T, f *fleet) {
 				def := strangerWithOneDisk()
-				l.wantAdopted(def)
-				l.apply()
-				written := l.workByHand("kvm1", def.UUID, 7)
-				l.world.Inject(c.fault)
-				l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm2", Method: "DownloadVolume"})
+				f.wantAdopted(def)
+				f.apply()
+				written := f.workByHand("kvm1", def.UUID, 7)
+				f.world.Inject(c.fault)
+				f.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm2", Method: "DownloadVolume"})
 				var warned atomic.Bool
-				progress := l.c.Follow(t.Context())
+				progress := f.c.Follow(t.Context())
 				go func() {
 					for p := range progress {
 						if strings.Contains(p.Message, "goes through the controller, because kvm1 can't send it") {
@@ -40,12 +40,12 @@ func TestColdMigrationPassesTheControllerOnlyIfItMust(t *testing.T) {
 						}
 					}
 				}()
-				l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1", Cold: true})
-				l.checkGuestSees("instance.old1", written)
+				f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1", Cold: true})
+				f.checkGuestSees("instance.old1", written)
 				synctest.Wait()
-				relayed := l.world.TriggeredFaults()[sim.Delay] > 0
-				if relayed != c.relayed || warned.Load() != relayed || l.instanceOf(def).Host != "host.kvm2" {
-					t.Errorf("through the controller: %v, with a warning: %v\n%s", relayed, warned.Load(), l.dump())
+				relayed := f.world.TriggeredFaults()[sim.Delay] > 0
+				if relayed != c.relayed || warned.Load() != relayed || f.instanceOf(def).Host != "host.kvm2" {
+					t.Errorf("through the controller: %v, with a warning: %v\n%s", relayed, warned.Load(), f.dump())
 				}
 			})
 		})

@@ -12,19 +12,19 @@ import (
 // instead of attempting a migration.
 func TestAGuestKeepsItsCPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2)
-		l.apply()
-		late := l.spec.Hosts[0]
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(2)
+		f.apply()
+		late := f.spec.Hosts[0]
 		late.Address, late.Name, late.URI = "host.kvm3", "kvm3", "sim://kvm3"
 		late.Capabilities = map[string]string{"cpu_model": "x86-64-v2"}
-		l.spec.Hosts = append(l.spec.Hosts, late)
-		l.apply()
-		l.setMode(1, spec.ModeDrain)
-		l.setMode(2, spec.ModeDrain)
-		plan := l.plan()
+		f.spec.Hosts = append(f.spec.Hosts, late)
+		f.apply()
+		f.setMode(1, spec.ModeDrain)
+		f.setMode(2, spec.ModeDrain)
+		plan := f.plan()
 		if len(plan.Operations) > 0 || len(plan.Unplaced) != 2 {
 			t.Fatalf("%+v", plan.Changes)
 		}
@@ -32,8 +32,8 @@ func TestAGuestKeepsItsCPU(t *testing.T) {
 			!strings.Contains(near.Message, "lacks x86-64-v3") {
 			t.Errorf("%+v", near)
 		}
-		l.setMode(2, spec.ModeActive)
-		l.apply()
-		l.checkConverged()
+		f.setMode(2, spec.ModeActive)
+		f.apply()
+		f.checkConverged()
 	})
 }

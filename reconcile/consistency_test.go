@@ -1,14 +1,11 @@
 package reconcile_test
 
 import (
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -19,10 +16,10 @@ import (
 func TestRecordAndStampAgree(t *testing.T) {
 	for _, killed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, true)
+			f := newFleet(t, 2, true)
 			reached := make(chan struct{}, 1)
 			if killed {
-				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+				f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if op.Action == state.Redefine && step == "define" && when == operation.After {
 						select {
 						case reached <- struct{}{}:
@@ -32,22 +29,22 @@ func TestRecordAndStampAgree(t *testing.T) {
 					}
 				}
 			}
-			l.startController()
-			l.wantInstances(1)
-			l.apply()
-			l.spec.Moved = []spec.Moved{{From: "instance.vm[0]", To: `instance.vm["a"]`}}
-			l.spec.Instances[0].Address = `instance.vm["a"]`
+			f.startController()
+			f.wantInstances(1)
+			f.apply()
+			f.spec.Moved = []spec.Moved{{From: "instance.vm[0]", To: `instance.vm["a"]`}}
+			f.spec.Instances[0].Address = `instance.vm["a"]`
 			if killed {
-				l.approve()
+				f.approve()
 				<-reached
-				l.kill()
-				l.startController()
+				f.kill()
+				f.startController()
 			}
-			l.apply()
-			defer l.kill()
-			l.checkConverged()
-			in, _ := l.rec.State().Instances.Get(`instance.vm["a"]`)
-			for _, d := range l.world.Truth().Domains {
+			f.apply()
+			defer f.kill()
+			f.checkConverged()
+			in, _ := f.rec.State().Instances.Get(`instance.vm["a"]`)
+			for _, d := range f.world.Truth().Domains {
 				if d.Stamp.Generation != 2 || in.Generation != 2 || d.Stamp.Address != `instance.vm["a"]` {
 					t.Errorf("stamped %d as %s, recorded %d; want 2 of both",
 						d.Stamp.Generation, d.Stamp.Address, in.Generation)
@@ -61,75 +58,55 @@ func TestRecordAndStampAgree(t *testing.T) {
 // forgotten; all of them are after a destroy, as soon as the trash is empty.
 func TestHostsAreGivenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, false)
-		l.startController()
-		l.wantInstances(0)
-		l.apply()
-		l.spec.Hosts = l.spec.Hosts[:2]
-		l.c.Halt()
-		ids := l.approve()
-		l.kill()
-		l.startController()
-		defer func() { l.kill() }()
-		if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
+		f := newFleet(t, 3, false)
+		f.startController()
+		f.wantInstances(0)
+		f.apply()
+		f.spec.Hosts = f.spec.Hosts[:2]
+		f.c.Halt()
+		ids := f.approve()
+		f.kill()
+		f.startController()
+		defer func() { f.kill() }()
+		if err := f.c.AwaitOperations(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
-		l.checkConverged()
-		if n := l.rec.State().Hosts.Len(); n != 2 {
-			t.Errorf("%d hosts in the record\n%s", n, l.dump())
+		f.checkConverged()
+		if n := f.rec.State().Hosts.Len(); n != 2 {
+			t.Errorf("%d hosts in the record\n%s", n, f.dump())
 		}
-		l.wantInstances(2)
-		l.apply()
-		l.destroy()
-		if n := l.rec.State().Hosts.Len(); n != 2 || l.runningTotal() != 0 {
+		f.wantInstances(2)
+		f.apply()
+		f.destroy()
+		if n := f.rec.State().Hosts.Len(); n != 2 || f.runningTotal() != 0 {
 			t.Errorf("%d hosts in the record, %d guests: their disks are in the trash\n%s",
-				n, l.runningTotal(), l.dump())
+				n, f.runningTotal(), f.dump())
 		}
-		l.kill() // the next controller knows the hosts only from the record
-		l.startController()
-		l.passDays(1)
-		l.destroy()
-		if n := l.rec.State().Hosts.Len(); n != 0 {
-			t.Errorf("%d hosts in the record\n%s", n, l.dump())
+		f.kill() // the next controller knows the hosts only from the record
+		f.startController()
+		f.passDays(1)
+		f.destroy()
+		if n := f.rec.State().Hosts.Len(); n != 0 {
+			t.Errorf("%d hosts in the record\n%s", n, f.dump())
 		}
-		l.checkInvariants()
+		f.checkInvariants()
 	})
-}
-
-// destroy terminates everything and waits for the operations.
-func (l *lab) destroy() {
-	l.t.Helper()
-	all := plan.Options{Destroy: true}
-	plan, _, err := l.c.Plan(l.t.Context(), nil, all)
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	approved, err := l.c.Approve(l.t.Context(), planner.Approval{
-		Options: all, Base: plan.Base, Digest: plan.Digest, By: "test",
-		Request: fmt.Sprintf("destroy-%d", l.rec.State().Index),
-	})
-	if err != nil || approved.Stale {
-		l.t.Fatalf("approve: stale %v, %v", approved.Stale, err)
-	}
-	if err := l.c.AwaitOperations(l.t.Context(), approved.Operations); err != nil {
-		l.t.Fatal(err)
-	}
 }
 
 // TestRedefinedGuestIsPutRightOnce: the guest keeps running with its old configuration, which must not cause a
 // redefinition in every plan.
 func TestRedefinedGuestIsPutRightOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		h, err := l.world.Open(t.Context(), hypervisor.Target{Name: "kvm1", URI: "sim://kvm1"})
+		f := newFleet(t, 1, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		h, err := f.world.Open(t.Context(), hypervisor.Target{Name: "kvm1", URI: "sim://kvm1"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
+		in, _ := f.rec.State().Instances.Get("instance.vm[0]")
 		d, err := h.GetDomain(t.Context(), in.UUID)
 		if err != nil {
 			t.Fatal(err)
@@ -138,10 +115,10 @@ func TestRedefinedGuestIsPutRightOnce(t *testing.T) {
 		if err := h.DefineDomain(t.Context(), def); err != nil {
 			t.Fatal(err)
 		}
-		if p := l.plan(); len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine {
+		if p := f.plan(); len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine {
 			t.Fatalf("an edited definition: %+v", p.Operations)
 		}
-		l.apply()
-		l.checkConverged()
+		f.apply()
+		f.checkConverged()
 	})
 }

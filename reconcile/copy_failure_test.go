@@ -21,48 +21,48 @@ func TestHostDiesWhileCopying(t *testing.T) {
 		name   string
 		action state.Action
 		at     string
-		begin  func(*lab)
+		begin  func(*fleet)
 	}{
-		{"resize, before its copies count", state.Resize, "kept", (*lab).growRevertibly},
-		{"resize, before it is defined", state.Resize, "define", (*lab).growRevertibly},
-		{"resize, before it is seen to run", state.Resize, "verify", (*lab).growRevertibly},
-		{"resize without copies", state.Resize, "define", (*lab).grow},
-		{"shelve", state.Shelve, "verify", func(l *lab) { l.setPower(spec.Shelved) }},
+		{"resize, before its copies count", state.Resize, "kept", (*fleet).growRevertibly},
+		{"resize, before it is defined", state.Resize, "define", (*fleet).growRevertibly},
+		{"resize, before it is seen to run", state.Resize, "verify", (*fleet).growRevertibly},
+		{"resize without copies", state.Resize, "define", (*fleet).grow},
+		{"shelve", state.Shelve, "verify", func(f *fleet) { f.setPower(spec.Shelved) }},
 		{"snapshot", state.TakeSnapshot,
 			"verify", ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 2, true)
+				f := newFleet(t, 2, true)
 				var once sync.Once
 				var died atomic.Bool
-				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+				f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if op.Action == c.action && step == c.at && when == operation.Before {
-						once.Do(func() { l.world.SetCondition("kvm1", sim.Down); died.Store(true) })
+						once.Do(func() { f.world.SetCondition("kvm1", sim.Down); died.Store(true) })
 					}
 				}
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
-				l.applyOnFirst()
-				c.begin(l)
-				l.approve()
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
+				f.applyOnFirst()
+				c.begin(f)
+				f.approve()
 				time.Sleep(30 * time.Minute)
 				if !died.Load() {
-					t.Fatalf("no host died\n%s", l.dump())
+					t.Fatalf("no host died\n%s", f.dump())
 				}
-				l.spec.Instances[0].Flavor, l.spec.Instances[0].Resize = "flavor.small", nil
-				l.setPower(spec.Running)
-				l.setMode(1, spec.ModeFenced)
-				l.approve()
+				f.spec.Instances[0].Flavor, f.spec.Instances[0].Resize = "flavor.small", nil
+				f.setPower(spec.Running)
+				f.setMode(1, spec.ModeFenced)
+				f.approve()
 				time.Sleep(30 * time.Minute)
-				l.apply()
-				l.checkPlanEmpty()
-				l.passDays(3)
-				l.checkPlanEmpty()
-				if l.runningTotal() != 1 || l.rec.State().Trash.Len() > 0 || t.Failed() {
+				f.apply()
+				f.checkPlanEmpty()
+				f.passDays(3)
+				f.checkPlanEmpty()
+				if f.runningTotal() != 1 || f.rec.State().Trash.Len() > 0 || t.Failed() {
 					t.Errorf("guests run on %v, %d things in the trash\n%s",
-						l.runningByHost(), l.rec.State().Trash.Len(), l.dump())
+						f.runningByHost(), f.rec.State().Trash.Len(), f.dump())
 				}
 			})
 		})

@@ -140,9 +140,9 @@ func expandStories(patterns []string) (all []string) {
 	return all
 }
 
-// routeLab is the fleet of a story. The field data of its poolLab has what the first guest must see.
-type routeLab struct {
-	*poolLab
+// routeFleet is the fleet of a story. The field data of its poolFleet has what the first guest must see.
+type routeFleet struct {
+	*poolFleet
 	calls      *dataCalls
 	earlier    []sim.Data          // what the next restore or revert brings back
 	volumeData map[string]sim.Data // what the volumes hold that the first guest doesn't have, by address
@@ -152,53 +152,53 @@ type routeLab struct {
 func tellRouteStory(t *testing.T, story string) string {
 	pools, steps, _ := strings.Cut(story, ": ")
 	kinds := strings.Fields(pools)
-	l := &routeLab{poolLab: newPoolLab(t, "none", kinds), volumeData: map[string]sim.Data{}}
+	f := &routeFleet{poolFleet: newPoolFleet(t, "none", kinds), volumeData: map[string]sim.Data{}}
 	for i, kind := range kinds {
 		pool := routePools[kind]
-		pool.Address, pool.Name = l.spec.Pools[i].Address, l.spec.Pools[i].Name
-		l.spec.Pools[i] = pool
+		pool.Address, pool.Name = f.spec.Pools[i].Address, f.spec.Pools[i].Name
+		f.spec.Pools[i] = pool
 	}
-	l.calls = &dataCalls{Driver: l.world}
-	l.drv, l.spec.Instances, l.spec.Volumes = l.calls, nil, nil
-	l.startController()
-	defer func() { l.kill() }()
+	f.calls = &dataCalls{Driver: f.world}
+	f.drv, f.spec.Instances, f.spec.Volumes = f.calls, nil, nil
+	f.startController()
+	defer func() { f.kill() }()
 	lines := []string{story}
 	for step := range strings.SplitSeq(steps, ", ") {
 		time.Sleep(time.Second)
 		name := strings.Trim(step, "[]")
-		routeSteps[name](l)
+		routeSteps[name](f)
 		if name == step {
-			l.apply()
+			f.apply()
 		} else {
-			lines = append(lines, l.applyRecorded()...)
+			lines = append(lines, f.applyRecorded()...)
 		}
-		l.checkDataAndWrite()
+		f.checkDataAndWrite()
 		if t.Failed() {
-			t.Fatalf("after the step %q:\n%s\n%s", name, strings.Join(lines, "\n"), l.dump())
+			t.Fatalf("after the step %q:\n%s\n%s", name, strings.Join(lines, "\n"), f.dump())
 		}
 	}
 	return strings.Join(lines, "\n  ")
 }
 
 // applyRecorded applies the spec, and describes the calls, the operations and the warnings.
-func (l *routeLab) applyRecorded() (lines []string) {
-	wanted, before := l.copySpec(), l.rec.State().Operations
-	plan, _, err := l.c.Plan(l.t.Context(), &wanted, plan.Options{Asks: l.asks})
-	l.must(err)
+func (f *routeFleet) applyRecorded() (lines []string) {
+	wanted, before := f.copySpec(), f.rec.State().Operations
+	plan, _, err := f.c.Plan(f.t.Context(), &wanted, plan.Options{Asks: f.asks})
+	f.must(err)
 	if len(plan.Errors) > 0 {
-		l.t.Errorf("the plan is refused: %v", plan.Errors)
+		f.t.Errorf("the plan is refused: %v", plan.Errors)
 	}
 	synctest.Wait()
-	l.calls.take()
-	said, relayed := l.saidDuring(l.apply), "none"
-	for _, call := range l.calls.take() {
+	f.calls.take()
+	said, relayed := f.saidDuring(f.apply), "none"
+	for _, call := range f.calls.take() {
 		lines = append(lines, call.text)
 		if call.relayed {
 			relayed = "whole disk"
 		}
 	}
 	var actions []string
-	for id, op := range l.rec.State().Operations.All() {
+	for id, op := range f.rec.State().Operations.All() {
 		if _, isOld := before.Get(id); !isOld {
 			actions = append(actions, strings.TrimSpace(fmt.Sprint(op.Action, " ", op.Kind)))
 		}
@@ -211,197 +211,197 @@ func (l *routeLab) applyRecorded() (lines []string) {
 	for line := range strings.Lines(said) {
 		lines = append(lines, "! "+shortenFileNames(strings.TrimSpace(line)))
 	}
-	if left := l.plan().Changes; len(left) > 0 {
+	if left := f.plan().Changes; len(left) > 0 {
 		lines = append(lines, fmt.Sprint("! left for the next apply: ", left[0].Action))
-		l.apply()
+		f.apply()
 	}
 	return lines
 }
 
 // checkDataAndWrite checks that the spec is reached and that every disk has its data. A running guest then writes more.
-func (l *routeLab) checkDataAndWrite() {
-	for _, op := range l.rec.State().Operations.All() {
+func (f *routeFleet) checkDataAndWrite() {
+	for _, op := range f.rec.State().Operations.All() {
 		if op.Phase != state.Done {
-			l.t.Errorf("%s is %s: %s", op.Action, op.Phase, op.Error)
+			f.t.Errorf("%s is %s: %s", op.Action, op.Phase, op.Error)
 		}
 	}
-	if p := l.plan(); !p.Empty() || len(p.Errors) > 0 {
-		l.t.Errorf("the next plan is not empty: %+v %+v", p.Changes, p.Errors)
+	if p := f.plan(); !p.Empty() || len(p.Errors) > 0 {
+		f.t.Errorf("the next plan is not empty: %+v %+v", p.Changes, p.Errors)
 	}
-	for address, want := range l.volumeData {
-		l.checkHolds(address, want)
+	for address, want := range f.volumeData {
+		f.checkHolds(address, want)
 	}
-	if _, exists := l.rec.State().Instances.Get("instance.copy"); exists {
-		l.checkGuestSees("instance.copy", l.earlier[0])
+	if _, exists := f.rec.State().Instances.Get("instance.copy"); exists {
+		f.checkGuestSees("instance.copy", f.earlier[0])
 	}
-	if len(l.spec.Instances) == 0 || l.vmSpec().State == spec.Shelved || l.t.Failed() {
+	if len(f.spec.Instances) == 0 || f.vmSpec().State == spec.Shelved || f.t.Failed() {
 		return
 	}
-	if got := l.readAll(); l.round > 0 && !slices.Equal(got, l.data) {
-		l.t.Errorf("the guest sees %v, want %v", got, l.data)
+	if got := f.readAll(); f.round > 0 && !slices.Equal(got, f.data) {
+		f.t.Errorf("the guest sees %v, want %v", got, f.data)
 	}
-	if l.vmSpec().State == spec.Running {
-		l.round++
-		l.data = l.writeAll(l.round)
+	if f.vmSpec().State == spec.Running {
+		f.round++
+		f.data = f.writeAll(f.round)
 	}
 }
 
 // routeSteps has the steps of the stories. Each changes the spec, the asks or the hosts, and the caller then applies.
-var routeSteps = map[string]func(*routeLab){
-	"no route":      func(l *routeLab) { l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SendVolume"}) },
-	"no LoadCopies": (*routeLab).refuseLoadCopies,
-	"remove kvm1":   func(l *routeLab) { l.vmSpec().Host = ""; removeFirst(l.lab) },
+var routeSteps = map[string]func(*routeFleet){
+	"no route":      func(f *routeFleet) { f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SendVolume"}) },
+	"no LoadCopies": (*routeFleet).refuseLoadCopies,
+	"remove kvm1":   func(f *routeFleet) { f.vmSpec().Host = ""; removeFirst(f.fleet) },
 
 	// The first two guests are made from an image, so in a folder they have an overlay. The others are adopted.
-	"guest":             (*routeLab).wantGuest,
-	"guest with volume": func(l *routeLab) { l.wantGuest(); l.volumes(3, 0) },
-	"flat qcow2":        func(l *routeLab) { l.adopt(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 4 << 20}) },
-	"full raw":          func(l *routeLab) { l.adopt(hypervisor.VolumeSpec{Format: "raw", Bytes: 128 << 10}) },
-	"sparse raw":        func(l *routeLab) { l.adopt(hypervisor.VolumeSpec{Format: "raw", Bytes: 1100 << 20}) },
-	"backing chain":     (*routeLab).adoptWithChain,
-	"guest with ISO":    (*routeLab).adoptWithISO,
-	"second guest":      func(l *routeLab) { l.addGuestOnSecondHost("second", "image.debian", "pool.vms") },
+	"guest":             (*routeFleet).wantGuest,
+	"guest with volume": func(f *routeFleet) { f.wantGuest(); f.volumes(3, 0) },
+	"flat qcow2":        func(f *routeFleet) { f.adopt(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 4 << 20}) },
+	"full raw":          func(f *routeFleet) { f.adopt(hypervisor.VolumeSpec{Format: "raw", Bytes: 128 << 10}) },
+	"sparse raw":        func(f *routeFleet) { f.adopt(hypervisor.VolumeSpec{Format: "raw", Bytes: 1100 << 20}) },
+	"backing chain":     (*routeFleet).adoptWithChain,
+	"guest with ISO":    (*routeFleet).adoptWithISO,
+	"second guest":      func(f *routeFleet) { f.addGuestOnSecondHost("second", "image.debian", "pool.vms") },
 
-	"stop":                 func(l *routeLab) { l.vmSpec().State = spec.Stopped },
-	"go to kvm2":           func(l *routeLab) { l.vmSpec().Host = "host.kvm2" },
-	"migrate cold":         (*routeLab).migrateCold,
-	"change pool":          func(l *routeLab) { l.vmSpec().Pool = "pool.other" },
-	"change pool and host": func(l *routeLab) { l.vmSpec().Pool, l.vmSpec().Host = "pool.other", "host.kvm2" },
+	"stop":                 func(f *routeFleet) { f.vmSpec().State = spec.Stopped },
+	"go to kvm2":           func(f *routeFleet) { f.vmSpec().Host = "host.kvm2" },
+	"migrate cold":         (*routeFleet).migrateCold,
+	"change pool":          func(f *routeFleet) { f.vmSpec().Pool = "pool.other" },
+	"change pool and host": func(f *routeFleet) { f.vmSpec().Pool, f.vmSpec().Host = "pool.other", "host.kvm2" },
 
-	"detach":               (*routeLab).detach,
-	"change volume's pool": func(l *routeLab) { l.spec.Volumes[0].Pool = "pool.other" },
-	"attach on kvm2":       func(l *routeLab) { l.attachToSecond("volume.data[0]") },
-	"attach on kvm2 in other pool": func(l *routeLab) {
-		l.spec.Volumes[0].Pool = "pool.other"
-		l.attachToSecond("volume.data[0]")
+	"detach":               (*routeFleet).detach,
+	"change volume's pool": func(f *routeFleet) { f.spec.Volumes[0].Pool = "pool.other" },
+	"attach on kvm2":       func(f *routeFleet) { f.attachToSecond("volume.data[0]") },
+	"attach on kvm2 in other pool": func(f *routeFleet) {
+		f.spec.Volumes[0].Pool = "pool.other"
+		f.attachToSecond("volume.data[0]")
 	},
 
-	"shelve":                 func(l *routeLab) { l.vmSpec().State = spec.Shelved },
-	"unshelve":               func(l *routeLab) { l.vmSpec().State = spec.Running },
-	"unshelve on kvm2":       func(l *routeLab) { l.vmSpec().State, l.vmSpec().Host = spec.Running, "host.kvm2" },
-	"unshelve on kvm3":       func(l *routeLab) { l.vmSpec().State, l.vmSpec().Host = spec.Running, "host.kvm3" },
-	"unshelve in other pool": func(l *routeLab) { l.vmSpec().State, l.vmSpec().Pool = spec.Running, "pool.other" },
+	"shelve":                 func(f *routeFleet) { f.vmSpec().State = spec.Shelved },
+	"unshelve":               func(f *routeFleet) { f.vmSpec().State = spec.Running },
+	"unshelve on kvm2":       func(f *routeFleet) { f.vmSpec().State, f.vmSpec().Host = spec.Running, "host.kvm2" },
+	"unshelve on kvm3":       func(f *routeFleet) { f.vmSpec().State, f.vmSpec().Host = spec.Running, "host.kvm3" },
+	"unshelve in other pool": func(f *routeFleet) { f.vmSpec().State, f.vmSpec().Pool = spec.Running, "pool.other" },
 
-	"rebuild":          func(l *routeLab) { l.askToReplace(askVM(plan.AskRebuild), make([]sim.Data, 1)) },
-	"revert":           func(l *routeLab) { l.askToReplace(revertLatest, l.earlier) },
-	"restore backup":   func(l *routeLab) { l.askToReplace(restoreLatest, l.earlier) },
-	"restore snapshot": func(l *routeLab) { l.askToReplace(restoreGold, l.earlier) },
-	"snapshot":         func(l *routeLab) { l.asks, l.earlier = []plan.Ask{takeGold}, l.data },
-	"back up":          func(l *routeLab) { l.asks, l.earlier = []plan.Ask{backUp}, l.data },
+	"rebuild":          func(f *routeFleet) { f.askToReplace(askVM(plan.AskRebuild), make([]sim.Data, 1)) },
+	"revert":           func(f *routeFleet) { f.askToReplace(revertLatest, f.earlier) },
+	"restore backup":   func(f *routeFleet) { f.askToReplace(restoreLatest, f.earlier) },
+	"restore snapshot": func(f *routeFleet) { f.askToReplace(restoreGold, f.earlier) },
+	"snapshot":         func(f *routeFleet) { f.asks, f.earlier = []plan.Ask{takeGold}, f.data },
+	"back up":          func(f *routeFleet) { f.asks, f.earlier = []plan.Ask{backUp}, f.data },
 
-	"snapshot volume":              (*routeLab).snapshotVolume,
-	"volume from snapshot":         (*routeLab).copySnapshot,
-	"volume from snapshot on kvm2": func(l *routeLab) { l.copySnapshot(); l.attachToSecond("volume.copy") },
-	"guest from snapshot on kvm2":  func(l *routeLab) { l.addGuestOnSecondHost("copy", "snapshot.gold", l.lastPool()) },
+	"snapshot volume":              (*routeFleet).snapshotVolume,
+	"volume from snapshot":         (*routeFleet).copySnapshot,
+	"volume from snapshot on kvm2": func(f *routeFleet) { f.copySnapshot(); f.attachToSecond("volume.copy") },
+	"guest from snapshot on kvm2":  func(f *routeFleet) { f.addGuestOnSecondHost("copy", "snapshot.gold", f.lastPool()) },
 
-	"backups in folder":         func(l *routeLab) { l.wantBackups(spec.Backup{Folder: "daily"}) },
-	"backups in pool":           func(l *routeLab) { l.wantBackups(spec.Backup{Pool: l.lastPool()}) },
-	"encrypted backups in pool": func(l *routeLab) { l.wantBackups(spec.Backup{Pool: l.lastPool(), Key: l.addKey()}) },
+	"backups in folder":         func(f *routeFleet) { f.wantBackups(spec.Backup{Folder: "daily"}) },
+	"backups in pool":           func(f *routeFleet) { f.wantBackups(spec.Backup{Pool: f.lastPool()}) },
+	"encrypted backups in pool": func(f *routeFleet) { f.wantBackups(spec.Backup{Pool: f.lastPool(), Key: f.addKey()}) },
 }
 
-func (l *routeLab) vmSpec() *spec.Instance { return &l.spec.Instances[0] }
+func (f *routeFleet) vmSpec() *spec.Instance { return &f.spec.Instances[0] }
 
-func (l *routeLab) lastPool() spec.Address { return l.spec.Pools[len(l.spec.Pools)-1].Address }
+func (f *routeFleet) lastPool() spec.Address { return f.spec.Pools[len(f.spec.Pools)-1].Address }
 
-func (l *routeLab) refuseLoadCopies() {
-	l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "LoadCopies", Err: hypervisor.ErrUnsupported})
+func (f *routeFleet) refuseLoadCopies() {
+	f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "LoadCopies", Err: hypervisor.ErrUnsupported})
 }
 
-func (l *routeLab) wantGuest() {
-	l.wantInstances(1)
-	l.vmSpec().Host = "host.kvm1"
+func (f *routeFleet) wantGuest() {
+	f.wantInstances(1)
+	f.vmSpec().Host = "host.kvm1"
 }
 
-func (l *routeLab) addGuestOnSecondHost(name string, image, pool spec.Address) {
-	in := *l.vmSpec()
+func (f *routeFleet) addGuestOnSecondHost(name string, image, pool spec.Address) {
+	in := *f.vmSpec()
 	in.Address, in.Name, in.Metadata = spec.NewAddress("instance", name), name, nil
 	in.Flavor, in.Image, in.Pool, in.Host, in.Attach = "flavor.roomy", image, pool, "host.kvm2", nil
-	l.spec.Flavors = append(l.spec.Flavors, spec.Flavor{Address: in.Flavor, Name: "roomy", VCPUs: 1, RAM: 512, Disk: 9})
-	l.spec.Instances = append(l.spec.Instances, in)
+	f.spec.Flavors = append(f.spec.Flavors, spec.Flavor{Address: in.Flavor, Name: "roomy", VCPUs: 1, RAM: 512, Disk: 9})
+	f.spec.Instances = append(f.spec.Instances, in)
 }
 
 // createByHand creates a file in the first pool on kvm1, and returns its path.
-func (l *routeLab) createByHand(v hypervisor.VolumeSpec) string {
-	l.plan() // Looking at the hosts gives them their size.
-	file, host := path.Join(l.spec.Pools[0].Path, v.Name), l.world.OpenDirect("kvm1")
-	_, err := host.EnsurePool(l.t.Context(), l.poolOfFile(file))
-	l.must(err)
-	_, err = host.CreateVolume(l.t.Context(), l.poolOfFile(file), v)
-	l.must(err)
+func (f *routeFleet) createByHand(v hypervisor.VolumeSpec) string {
+	f.plan() // Looking at the hosts gives them their size.
+	file, host := path.Join(f.spec.Pools[0].Path, v.Name), f.world.OpenDirect("kvm1")
+	_, err := host.EnsurePool(f.t.Context(), f.poolOfFile(file))
+	f.must(err)
+	_, err = host.CreateVolume(f.t.Context(), f.poolOfFile(file), v)
+	f.must(err)
 	return file
 }
 
 // adopt wants a guest that was made by hand with that root disk, and with any further disks.
-func (l *routeLab) adopt(root hypervisor.VolumeSpec, more ...hypervisor.Disk) {
+func (f *routeFleet) adopt(root hypervisor.VolumeSpec, more ...hypervisor.Disk) {
 	root.Name = "old." + root.Format
-	l.spec.Flavors[0].Disk = spec.MiB(max(root.Bytes>>20, 1))
+	f.spec.Flavors[0].Disk = spec.MiB(max(root.Bytes>>20, 1))
 	def := stranger(1)
-	def.Disks = []hypervisor.Disk{{Path: l.createByHand(root), Format: root.Format, Role: hypervisor.DiskRoot}}
+	def.Disks = []hypervisor.Disk{{Path: f.createByHand(root), Format: root.Format, Role: hypervisor.DiskRoot}}
 	def.Name, def.Disks = "vm", append(def.Disks, more...)
-	l.wantAdopted(def)
+	f.wantAdopted(def)
 }
 
 // adoptWithChain wants a guest whose disk stands on a file that has data of its own.
-func (l *routeLab) adoptWithChain() {
-	base := l.createByHand(hypervisor.VolumeSpec{Name: "base.qcow2", Format: "qcow2", Bytes: 4 << 20})
+func (f *routeFleet) adoptWithChain() {
+	base := f.createByHand(hypervisor.VolumeSpec{Name: "base.qcow2", Format: "qcow2", Bytes: 4 << 20})
 	writer := stranger(2)
 	writer.Disks = []hypervisor.Disk{{Path: base, Format: "qcow2", Role: hypervisor.DiskRoot}}
-	host := l.defineByHand(writer)
-	l.workByHand("kvm1", writer.UUID, 7)
-	l.must(host.DestroyDomain(l.t.Context(), writer.UUID))
-	l.must(host.UndefineDomain(l.t.Context(), writer.UUID))
+	host := f.defineByHand(writer)
+	f.workByHand("kvm1", writer.UUID, 7)
+	f.must(host.DestroyDomain(f.t.Context(), writer.UUID))
+	f.must(host.UndefineDomain(f.t.Context(), writer.UUID))
 	time.Sleep(time.Second)
-	l.adopt(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 4 << 20, BackingPath: base, BackingFormat: "qcow2"})
+	f.adopt(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 4 << 20, BackingPath: base, BackingFormat: "qcow2"})
 }
 
-func (l *routeLab) adoptWithISO() {
-	iso := l.createByHand(hypervisor.VolumeSpec{Name: "install.iso", Format: "raw", Bytes: 4096})
-	l.adopt(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 4 << 20},
+func (f *routeFleet) adoptWithISO() {
+	iso := f.createByHand(hypervisor.VolumeSpec{Name: "install.iso", Format: "raw", Bytes: 4096})
+	f.adopt(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 4 << 20},
 		hypervisor.Disk{Path: iso, Format: "raw", Role: hypervisor.DiskData, CDROM: true, ReadOnly: true})
 }
 
-func (l *routeLab) migrateCold() {
-	l.vmSpec().Host = ""
-	l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}}
+func (f *routeFleet) migrateCold() {
+	f.vmSpec().Host = ""
+	f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}}
 }
 
-func (l *routeLab) detach() {
-	l.vmSpec().Attach = nil
-	l.volumeData["volume.data[0]"], l.data = l.data[1], l.data[:1]
+func (f *routeFleet) detach() {
+	f.vmSpec().Attach = nil
+	f.volumeData["volume.data[0]"], f.data = f.data[1], f.data[:1]
 }
 
-func (l *routeLab) attachToSecond(volume spec.Address) {
-	l.spec.Instances[1].Attach = []spec.Attach{{Volume: volume}}
+func (f *routeFleet) attachToSecond(volume spec.Address) {
+	f.spec.Instances[1].Attach = []spec.Attach{{Volume: volume}}
 }
 
 // askToReplace asks for an operation after which the guest must see that data.
-func (l *routeLab) askToReplace(ask plan.Ask, data []sim.Data) {
-	l.asks, l.data, l.earlier = []plan.Ask{ask}, data, l.data
+func (f *routeFleet) askToReplace(ask plan.Ask, data []sim.Data) {
+	f.asks, f.data, f.earlier = []plan.Ask{ask}, data, f.data
 }
 
-func (l *routeLab) snapshotVolume() {
-	v, _ := l.rec.State().Volumes.Get("volume.data[0]")
-	data, err := l.world.ReadFile("kvm1", v.Path)
-	l.must(err)
-	l.asks, l.earlier = []plan.Ask{takeData}, []sim.Data{data}
+func (f *routeFleet) snapshotVolume() {
+	v, _ := f.rec.State().Volumes.Get("volume.data[0]")
+	data, err := f.world.ReadFile("kvm1", v.Path)
+	f.must(err)
+	f.asks, f.earlier = []plan.Ask{takeData}, []sim.Data{data}
 }
 
-func (l *routeLab) copySnapshot() {
-	l.addCopy("copy", spec.Volume{Snapshot: "snapshot.data"})
-	l.volumeData["volume.copy"] = l.earlier[0]
+func (f *routeFleet) copySnapshot() {
+	f.addCopy("copy", spec.Volume{Snapshot: "snapshot.data"})
+	f.volumeData["volume.copy"] = f.earlier[0]
 }
 
-func (l *routeLab) wantBackups(rules spec.Backup) {
+func (f *routeFleet) wantBackups(rules spec.Backup) {
 	rules.Interval, rules.Keep, rules.FullEvery = 1000*time.Hour, 2, 2
-	l.vmSpec().Backup = &rules
+	f.vmSpec().Backup = &rules
 }
 
-// addKey declares a key for backups. The pool lab takes every sealed secret for its plain text.
-func (l *routeLab) addKey() spec.Address {
+// addKey declares a key for backups. The pool fleet takes every sealed secret for its plain text.
+func (f *routeFleet) addKey() spec.Address {
 	//lint:ignore SA1019 Backups use X25519, the only native key that Debian's age can open.
 	key, err := age.GenerateX25519Identity()
-	l.must(err)
-	l.spec.BackupKeys = []spec.BackupKey{{
+	f.must(err)
+	f.spec.BackupKeys = []spec.BackupKey{{
 		Address: "backup_key.main", Name: "main", Recipient: key.Recipient().String(),
 		PrivateKey: spec.Secret{HMAC: []byte("key"), Sealed: []byte(key.String())},
 	}}

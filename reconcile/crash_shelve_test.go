@@ -16,30 +16,30 @@ import (
 
 // shelving lists the scenarios that shelve and unshelve instances.
 var shelving = []scenario{
-	{"shelve", false, func(l *lab) { l.wantInstances(2); l.grow() }, func(l *lab) { l.setPower(spec.Shelved) }, 0},
-	{"shelve what is off", true, stoppedGuests, func(l *lab) { l.setPower(spec.Shelved) }, 0},
-	{"shelve what is suspended", true, func(l *lab) { l.wantInstances(1); l.apply(); l.setPower(spec.Suspended) },
-		func(l *lab) { l.setPower(spec.Shelved) }, 0},
-	{"unshelve", false, shelvedGuests, func(l *lab) { l.setPower(spec.Running) }, 2},
-	{"unshelve with a volume", true, func(l *lab) {
-		l.wantInstances(2)
-		l.volumes(1024, 0, 1)
-		l.apply()
-		l.setPower(spec.Shelved)
+	{"shelve", false, func(f *fleet) { f.wantInstances(2); f.grow() }, func(f *fleet) { f.setPower(spec.Shelved) }, 0},
+	{"shelve what is off", true, stoppedGuests, func(f *fleet) { f.setPower(spec.Shelved) }, 0},
+	{"shelve what is suspended", true, func(f *fleet) { f.wantInstances(1); f.apply(); f.setPower(spec.Suspended) },
+		func(f *fleet) { f.setPower(spec.Shelved) }, 0},
+	{"unshelve", false, shelvedGuests, func(f *fleet) { f.setPower(spec.Running) }, 2},
+	{"unshelve with a volume", true, func(f *fleet) {
+		f.wantInstances(2)
+		f.volumes(1024, 0, 1)
+		f.apply()
+		f.setPower(spec.Shelved)
 	},
-		func(l *lab) { l.setPower(spec.Running) }, 2},
-	{"unshelve elsewhere", false, shelvedGuests, func(l *lab) {
-		l.setMode(1, spec.ModeCordon)
-		l.setPower(spec.Running)
+		func(f *fleet) { f.setPower(spec.Running) }, 2},
+	{"unshelve elsewhere", false, shelvedGuests, func(f *fleet) {
+		f.setMode(1, spec.ModeCordon)
+		f.setPower(spec.Running)
 	}, 2},
 }
 
 // shelvedGuests sets up two shelved instances.
-func shelvedGuests(l *lab) {
-	l.wantInstances(2)
-	l.grow() // they have more than one disk
-	l.apply()
-	l.setPower(spec.Shelved)
+func shelvedGuests(f *fleet) {
+	f.wantInstances(2)
+	f.grow() // they have more than one disk
+	f.apply()
+	f.setPower(spec.Shelved)
 }
 
 // TestKillWhileShelving kills the controller before and after each step, as TestKillAtEachStep does: no data is lost,
@@ -49,7 +49,7 @@ func TestKillWhileShelving(t *testing.T) {
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			killAtEach(t, s, (*lab).checkConverged)
+			killAtEach(t, s, (*fleet).checkConverged)
 		})
 	}
 }
@@ -70,47 +70,47 @@ func TestHostLostWhileUnshelving(t *testing.T) {
 }
 
 func loseWhileUnshelving(t *testing.T, shared bool, lost sim.Condition, at string) {
-	l := newLab(t, 2, shared)
+	f := newFleet(t, 2, shared)
 	var once sync.Once
 	went := make(chan string, 1)
-	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+	f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		if op.Kind == state.Unshelve && step == at && when == operation.Before {
-			once.Do(func() { name := l.hostName(op.To); l.world.SetCondition(name, lost); went <- name })
+			once.Do(func() { name := f.hostName(op.To); f.world.SetCondition(name, lost); went <- name })
 		}
 	}
-	l.startController()
-	defer l.kill()
-	l.wantInstances(1)
-	l.apply()
-	l.setPower(spec.Shelved)
-	l.apply()
-	if l.setPower(spec.Running); !shared {
-		l.setMode(1, spec.ModeCordon) // this host has the images, so another must copy them
+	f.startController()
+	defer f.kill()
+	f.wantInstances(1)
+	f.apply()
+	f.setPower(spec.Shelved)
+	f.apply()
+	if f.setPower(spec.Running); !shared {
+		f.setMode(1, spec.ModeCordon) // this host has the images, so another must copy them
 	}
-	l.approve()
+	f.approve()
 	time.Sleep(20 * time.Minute)
 	name := <-went
 	host := int(name[len(name)-1] - '0')
 	if lost == sim.Down {
-		l.setMode(host, spec.ModeFenced)
-		l.approve()
+		f.setMode(host, spec.ModeFenced)
+		f.approve()
 		time.Sleep(time.Minute)
-		l.apply()
-		if l.checkNoViolations(); shared && l.runningTotal() != 1 {
-			t.Errorf("%s is dead, guests run on %v\n%s", name, l.runningByHost(), l.dump())
+		f.apply()
+		if f.checkNoViolations(); shared && f.runningTotal() != 1 {
+			t.Errorf("%s is dead, guests run on %v\n%s", name, f.runningByHost(), f.dump())
 		}
 	}
-	l.world.SetCondition(name, sim.Up)
-	l.setMode(host, spec.ModeActive)
+	f.world.SetCondition(name, sim.Up)
+	f.setMode(host, spec.ModeActive)
 	time.Sleep(time.Minute)
-	if err := l.c.Housekeeping(t.Context()); err != nil { // which removes the definition that a dead host kept
+	if err := f.c.Housekeeping(t.Context()); err != nil { // which removes the definition that a dead host kept
 		t.Fatal(err)
 	}
-	l.apply()
-	l.checkNoViolations()
-	l.checkPlanEmpty()
-	if l.runningTotal() != 1 {
-		t.Errorf("in the end guests run on %v\n%s", l.runningByHost(), l.dump())
+	f.apply()
+	f.checkNoViolations()
+	f.checkPlanEmpty()
+	if f.runningTotal() != 1 {
+		t.Errorf("in the end guests run on %v\n%s", f.runningByHost(), f.dump())
 	}
 }
 
@@ -119,31 +119,31 @@ func loseWhileUnshelving(t *testing.T, shared bool, lost sim.Condition, at strin
 func TestRemovedWhileItComesBack(t *testing.T) {
 	for _, at := range []string{"start", "verify"} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 1, true)
+			f := newFleet(t, 1, true)
 			var once sync.Once
-			l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+			f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 				if op.Kind == state.Unshelve && step == at && when == operation.Before {
-					once.Do(func() { l.world.SetCondition("kvm1", sim.Cut) })
+					once.Do(func() { f.world.SetCondition("kvm1", sim.Cut) })
 				}
 			}
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.apply()
-			l.setPower(spec.Shelved)
-			l.apply()
-			l.setPower(spec.Running)
-			l.approve()
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.apply()
+			f.setPower(spec.Shelved)
+			f.apply()
+			f.setPower(spec.Running)
+			f.approve()
 			time.Sleep(20 * time.Minute)
-			l.wantInstances(0)
-			l.approve()
-			l.world.SetCondition("kvm1", sim.Up)
+			f.wantInstances(0)
+			f.approve()
+			f.world.SetCondition("kvm1", sim.Up)
 			time.Sleep(time.Hour)
-			l.apply()
-			if st := l.rec.State(); l.runningTotal() != 0 || st.OpenOperations() != 0 {
-				t.Errorf("%s: %v run, %d operations are open\n%s", at, l.runningByHost(), st.OpenOperations(), l.dump())
+			f.apply()
+			if st := f.rec.State(); f.runningTotal() != 0 || st.OpenOperations() != 0 {
+				t.Errorf("%s: %v run, %d operations are open\n%s", at, f.runningByHost(), st.OpenOperations(), f.dump())
 			}
-			l.checkPlanEmpty()
+			f.checkPlanEmpty()
 		})
 	}
 }

@@ -20,33 +20,33 @@ func TestCopyOfADownloadLastsAsLongAsItIsRead(t *testing.T) {
 	for _, kind := range []string{"nfs", "rbd", "san", "lvm"} {
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newPoolLab(t, "none", []string{kind})
-				l.startController()
-				defer l.kill()
-				l.spec.Instances, l.spec.Volumes, l.spec.Flavors[0].Disk = l.spec.Instances[:1], nil, 8
-				l.spec.Instances[0].Attach = nil
-				l.apply()
-				in, _ := l.rec.State().Instances.Get(string(l.spec.Instances[0].Address))
-				host := l.hostName(in.Host)
-				want := l.workByHand(host, in.UUID, 1)
+				f := newPoolFleet(t, "none", []string{kind})
+				f.startController()
+				defer f.kill()
+				f.spec.Instances, f.spec.Volumes, f.spec.Flavors[0].Disk = f.spec.Instances[:1], nil, 8
+				f.spec.Instances[0].Attach = nil
+				f.apply()
+				in, _ := f.rec.State().Instances.Get(string(f.spec.Instances[0].Address))
+				host := f.hostName(in.Host)
+				want := f.workByHand(host, in.UUID, 1)
 				var got sim.Data
 				var file string
-				l.must(l.c.ReadDisk(t.Context(), disk.Readout{
+				f.must(f.c.ReadDisk(t.Context(), disk.Readout{
 					Of: in.Address, Disk: "root", Progress: func(_, _ int64) {},
 					Take: func(_ context.Context, name string) error {
-						l.do(plan.Ask{
+						f.do(plan.Ask{
 							Action: plan.AskSnapshot, Instance: in.Address, Name: name, Disk: "root", Download: true,
 						})
 						return nil
 					},
 					Begin: func(int64) error {
-						for _, trash := range l.rec.State().Trash.All() {
+						for _, trash := range f.rec.State().Trash.All() {
 							file = trash.Disks[0].Path
 						}
-						l.workByHand(host, in.UUID, 2)
+						f.workByHand(host, in.UUID, 2)
 						for range 3 {
 							time.Sleep(5 * time.Minute)
-							l.must(l.c.Housekeeping(t.Context()))
+							f.must(f.c.Housekeeping(t.Context()))
 						}
 						return nil
 					},
@@ -55,8 +55,8 @@ func TestCopyOfADownloadLastsAsLongAsItIsRead(t *testing.T) {
 				if got != want {
 					t.Errorf("the download has %v, and the disk had %v", got, want)
 				}
-				if _, err := l.world.ReadFile(host, file); !errors.Is(err, hypervisor.ErrNotFound) ||
-					file == "" || l.rec.State().Trash.Len() > 0 {
+				if _, err := f.world.ReadFile(host, file); !errors.Is(err, hypervisor.ErrNotFound) ||
+					file == "" || f.rec.State().Trash.Len() > 0 {
 					t.Errorf("the copy %q is left: %v", file, err)
 				}
 			})

@@ -25,17 +25,17 @@ func (s slowApproval) Propose(ctx context.Context, c state.Command) (state.Resul
 // their pools yet.
 func TestDriftControllerKeepsPoolsOfRunningApproval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, false)
-		l.record = slowApproval{l.rec}
-		l.startController()
-		defer l.kill()
+		f := newFleet(t, 3, false)
+		f.record = slowApproval{f.rec}
+		f.startController()
+		defer f.kill()
 		ctx, stop := context.WithCancel(t.Context())
 		kept := make(chan error)
-		go func() { kept <- l.c.RunDriftController(ctx, driftcontrol.Options{}) }()
+		go func() { kept <- f.c.RunDriftController(ctx, driftcontrol.Options{}) }()
 		defer func() { stop(); <-kept }()
-		l.wantInstances(6)
-		if err := l.c.AwaitOperations(ctx, l.approve()); err != nil || l.runningTotal() != 6 {
-			t.Errorf("%d of 6 guests run: %v\n%s", l.runningTotal(), err, l.dump())
+		f.wantInstances(6)
+		if err := f.c.AwaitOperations(ctx, f.approve()); err != nil || f.runningTotal() != 6 {
+			t.Errorf("%d of 6 guests run: %v\n%s", f.runningTotal(), err, f.dump())
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package reconcile_test
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,115 +15,27 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// startDriftController runs a drift controller for the lab until stop is called. It returns once the controller is at
-// work, because approvals behave differently without one.
-func (l *lab) startDriftController(opts driftcontrol.Options) (stop func()) {
-	l.t.Helper()
-	ctx, cancel := context.WithCancel(l.t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- l.c.RunDriftController(ctx, opts) }()
-	synctest.Wait()
-	return func() {
-		cancel()
-		<-ended
-	}
-}
-
-// openHost connects to a host directly, bypassing the controller.
-func (l *lab) openHost(host int) hypervisor.Host {
-	l.t.Helper()
-	name := fmt.Sprintf("kvm%d", host)
-	h, err := l.world.Open(l.t.Context(),
-		hypervisor.Target{Name: name, URI: "sim://" + name, VCPUs: 16, MemoryMiB: 65536, DiskMiB: 1 << 20})
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	return h
-}
-
-// vm returns the instance that the record has, and the number of its host.
-func (l *lab) vm(n int) (*state.Instance, int) {
-	l.t.Helper()
-	in, ok := l.rec.State().Instances.Get(string(spec.NewAddress("instance", "vm").Index(n)))
-	if !ok {
-		l.t.Fatalf("vm[%d] is not in the record", n)
-	}
-	var host int
-	if _, err := fmt.Sscanf(l.hostName(in.Host), "kvm%d", &host); err != nil {
-		l.t.Fatal(err)
-	}
-	return in, host
-}
-
-// powerOf returns a domain's true power state, or "" if it doesn't exist.
-func (l *lab) powerOf(uuid string) hypervisor.Power {
-	for _, d := range l.world.Truth().Domains {
-		if d.UUID == uuid {
-			return d.Power
-		}
-	}
-	return ""
-}
-
-// setSettings writes the settings for automatic actions to the record.
-func (l *lab) setSettings(s state.Settings) {
-	l.t.Helper()
-	r, err := l.rec.Propose(l.t.Context(), state.Command{SetSettings: &state.SetSettings{Settings: s, By: "test"}})
-	if err != nil || r.Refused != nil {
-		l.t.Fatal(err, r.Refused)
-	}
-}
-
-// reports lists the drift reports as "kind address".
-func (l *lab) reports() []string {
-	l.t.Helper()
-	s, ok := l.c.DriftStatus()
-	if !ok {
-		l.t.Fatal("nobody keeps the fleet")
-	}
-	var all []string
-	for _, r := range s.Reports {
-		all = append(all, fmt.Sprintf("%s %s", r.Kind, r.Address))
-	}
-	return all
-}
-
-// notes lists the drift events in the history.
-func (l *lab) notes() []string {
-	var all []string
-	for _, e := range l.rec.State().History.All() {
-		if e.Kind == "drift" {
-			all = append(all, fmt.Sprintf("%s %s", e.Address, e.Message))
-		}
-	}
-	return all
-}
-
-func (l *lab) hasNote(text string) bool {
-	return slices.ContainsFunc(l.notes(), func(n string) bool { return strings.Contains(n, text) })
-}
-
 // A guest that was started elsewhere by hand is frozen, whatever the settings say.
 func TestStartedElsewhereFreezes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		l := newLab(t, 2, true)
-		l.setSettings(state.Settings{
+		f := newFleet(t, 2, true)
+		f.setSettings(state.Settings{
 			AutoApply: state.ApplyNone,
 			Drift:     map[string]state.DriftPolicy{"elsewhere": state.DriftIgnore, "missing": state.DriftMend},
 		})
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		defer l.startDriftController(driftcontrol.Options{})()
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		defer f.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
-		in, host := l.vm(0)
+		in, host := f.vm(0)
 		var def hypervisor.Definition
-		for _, d := range l.world.Truth().Domains {
+		for _, d := range f.world.Truth().Domains {
 			def = d.Definition
 		}
-		from, to := l.openHost(host), l.openHost(3-host)
+		from, to := f.openHost(host), f.openHost(3-host)
 		for _, err := range []error{
 			from.DestroyDomain(ctx, in.UUID), from.UndefineDomain(ctx, in.UUID), to.DefineDomain(ctx, def),
 			to.StartDomain(ctx, in.UUID),
@@ -134,12 +45,12 @@ func TestStartedElsewhereFreezes(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Minute)
-		now, _ := l.vm(0)
+		now, _ := f.vm(0)
 		if now.Phase != state.Frozen || !strings.Contains(now.Why, "recorded on") {
-			t.Errorf("it is %s: %s; history %q", now.Phase, now.Why, l.notes())
+			t.Errorf("it is %s: %s; history %q", now.Phase, now.Why, f.notes())
 		}
-		if l.runningTotal() != 1 {
-			t.Errorf("it runs %d times", l.runningTotal())
+		if f.runningTotal() != 1 {
+			t.Errorf("it runs %d times", f.runningTotal())
 		}
 	})
 }
@@ -147,15 +58,15 @@ func TestStartedElsewhereFreezes(t *testing.T) {
 // A guest that stops again and again is started less and less often, also by the next leader.
 func TestCrashLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		l.wantInstances(1)
-		l.apply()
-		stop := l.startDriftController(driftcontrol.Options{})
-		in, host := l.vm(0)
-		h := l.openHost(host)
+		f := newFleet(t, 1, false)
+		f.startController()
+		f.wantInstances(1)
+		f.apply()
+		stop := f.startDriftController(driftcontrol.Options{})
+		in, host := f.vm(0)
+		h := f.openHost(host)
 		starts := func() int {
-			for _, d := range l.world.Truth().Domains {
+			for _, d := range f.world.Truth().Domains {
 				if d.UUID == in.UUID {
 					return d.Starts
 				}
@@ -166,7 +77,7 @@ func TestCrashLoop(t *testing.T) {
 		crash := func(during time.Duration) int {
 			before := starts()
 			for end := time.Now().Add(during); time.Now().Before(end); time.Sleep(time.Second) {
-				if l.powerOf(in.UUID) == hypervisor.PowerRunning {
+				if f.powerOf(in.UUID) == hypervisor.PowerRunning {
 					if err := h.DestroyDomain(t.Context(), in.UUID); err != nil {
 						t.Fatal(err)
 					}
@@ -179,19 +90,19 @@ func TestCrashLoop(t *testing.T) {
 				"16 and 32 minutes", n, first)
 		}
 		stop()
-		l.kill()
-		l.startController()
-		defer l.kill()
-		defer l.startDriftController(driftcontrol.Options{})()
+		f.kill()
+		f.startController()
+		defer f.kill()
+		defer f.startDriftController(driftcontrol.Options{})()
 		if n := crash(time.Hour); n > 2 {
 			t.Errorf("the next leader started it %d times in an hour", n)
 		}
-		if s, _ := l.c.DriftStatus(); len(s.Reports) != 1 || s.Reports[0].Tries.N < 3 {
+		if s, _ := f.c.DriftStatus(); len(s.Reports) != 1 || s.Reports[0].Tries.N < 3 {
 			t.Errorf("standing %+v", s)
 		}
 		time.Sleep(3 * time.Hour) // it is left alone now
-		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
-			t.Errorf("it is never started again\n%s", l.dump())
+		if f.powerOf(in.UUID) != hypervisor.PowerRunning {
+			t.Errorf("it is never started again\n%s", f.dump())
 		}
 		if n := crash(5 * time.Minute); n < 2 {
 			t.Errorf("after it was well for hours its story doesn't begin anew: %d", n)
@@ -203,27 +114,27 @@ func TestCrashLoop(t *testing.T) {
 func TestOnlyRecentReturnsHoldRepairs(t *testing.T) {
 	for between, isHeld := range map[time.Duration]bool{3 * time.Minute: true, 2 * time.Hour: false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 1, false)
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.apply()
-			defer l.startDriftController(driftcontrol.Options{})()
+			f := newFleet(t, 1, false)
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.apply()
+			defer f.startDriftController(driftcontrol.Options{})()
 			for range 6 {
 				time.Sleep(between)
-				l.world.SetCondition("kvm1", sim.Cut)
+				f.world.SetCondition("kvm1", sim.Cut)
 				time.Sleep(4 * time.Minute)
-				l.world.SetCondition("kvm1", sim.Up)
+				f.world.SetCondition("kvm1", sim.Up)
 			}
-			l.must(l.openHost(1).DestroyDomain(t.Context(), l.only().UUID))
+			f.must(f.openHost(1).DestroyDomain(t.Context(), f.only().UUID))
 			time.Sleep(4 * time.Minute)
-			s, _ := l.c.DriftStatus()
+			s, _ := f.c.DriftStatus()
 			saysSo := slices.ContainsFunc(s.Waits, func(w string) bool { return strings.Contains(w, "on kvm1 wait until") })
-			if isOff := l.runningTotal() == 0; isOff != isHeld || saysSo != isHeld {
+			if isOff := f.runningTotal() == 0; isOff != isHeld || saysSo != isHeld {
 				t.Errorf("with %s between outages, the guest is off: %t, and the status is %+v", between, isOff, s)
 			}
 			time.Sleep(16 * time.Minute)
-			if s, _ := l.c.DriftStatus(); l.runningTotal() != 1 || len(s.Waits) > 0 {
+			if s, _ := f.c.DriftStatus(); f.runningTotal() != 1 || len(s.Waits) > 0 {
 				t.Errorf("the wait doesn't end: %+v", s)
 			}
 		})
@@ -233,44 +144,44 @@ func TestOnlyRecentReturnsHoldRepairs(t *testing.T) {
 // When most hosts vanish at once, the controller assumes that it is the one cut off.
 func TestCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 5, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(5)
-		l.apply()
-		defer l.startDriftController(driftcontrol.Options{})()
+		f := newFleet(t, 5, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(5)
+		f.apply()
+		defer f.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
-		in, host := l.vm(0)
+		in, host := f.vm(0)
 		vanished := 0
 		for n := 1; n <= 5 && vanished < 3; n++ {
 			if n != host {
-				if err := l.world.Do(fmt.Sprintf("cut kvm%d", n)); err != nil {
+				if err := f.world.Do(fmt.Sprintf("cut kvm%d", n)); err != nil {
 					t.Fatal(err)
 				}
 				vanished++
 			}
 		}
 		time.Sleep(30 * time.Second)
-		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+		if err := f.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		if s, _ := l.c.DriftStatus(); s.CutOff == "" || !l.hasNote("cut off") {
-			t.Errorf("standing %+v, history %q", s, l.notes())
+		if s, _ := f.c.DriftStatus(); s.CutOff == "" || !f.hasNote("cut off") {
+			t.Errorf("standing %+v, history %q", s, f.notes())
 		}
-		if l.powerOf(in.UUID) == hypervisor.PowerRunning {
+		if f.powerOf(in.UUID) == hypervisor.PowerRunning {
 			t.Error("something was done by who is cut off")
 		}
 		for n := 1; n <= 5; n++ {
-			if err := l.world.Do(fmt.Sprintf("up kvm%d", n)); err != nil {
+			if err := f.world.Do(fmt.Sprintf("up kvm%d", n)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(5 * time.Minute)
-		if s, _ := l.c.DriftStatus(); s.CutOff != "" || len(s.Reports) != 0 {
+		if s, _ := f.c.DriftStatus(); s.CutOff != "" || len(s.Reports) != 0 {
 			t.Errorf("standing %+v", s)
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
@@ -278,24 +189,24 @@ func TestCutOff(t *testing.T) {
 func TestEventsAreHints(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 1, false)
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.apply()
-			defer l.startDriftController(driftcontrol.Options{Interval: time.Hour})()
+			f := newFleet(t, 1, false)
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.apply()
+			defer f.startDriftController(driftcontrol.Options{Interval: time.Hour})()
 			time.Sleep(2 * time.Minute)
 			if lost {
-				if err := l.world.Do("drop * event"); err != nil {
+				if err := f.world.Do("drop * event"); err != nil {
 					t.Fatal(err)
 				}
 			}
-			in, host := l.vm(0)
+			in, host := f.vm(0)
 			begun := time.Now()
-			if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+			if err := f.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 				t.Fatal(err)
 			}
-			for l.powerOf(in.UUID) != hypervisor.PowerRunning {
+			for f.powerOf(in.UUID) != hypervisor.PowerRunning {
 				time.Sleep(100 * time.Millisecond)
 				if time.Since(begun) > 2*time.Hour {
 					t.Fatal("never")
@@ -316,48 +227,48 @@ func TestEventsAreHints(t *testing.T) {
 // A drain that could not go on because a host was away goes on when it is back, after a while.
 func TestUnfinishedGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(4)
-		l.apply()
-		defer l.startDriftController(driftcontrol.Options{})()
-		if err := l.world.Do("cut kvm1"); err != nil {
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(4)
+		f.apply()
+		defer f.startDriftController(driftcontrol.Options{})()
+		if err := f.world.Do("cut kvm1"); err != nil {
 			t.Fatal(err)
 		}
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 		time.Sleep(10 * time.Minute)
-		if l.runningByHost()["kvm1"] == 0 {
-			t.Fatalf("nothing to drain: %v", l.runningByHost())
+		if f.runningByHost()["kvm1"] == 0 {
+			t.Fatalf("nothing to drain: %v", f.runningByHost())
 		}
-		if err := l.world.Do("up kvm1"); err != nil {
+		if err := f.world.Do("up kvm1"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)
-		if on := l.runningByHost(); on["kvm1"] != 0 || on["kvm2"] != 4 {
-			t.Errorf("guests on %v; waits %+v\n%s", on, func() any { s, _ := l.c.DriftStatus(); return s }(), l.dump())
+		if on := f.runningByHost(); on["kvm1"] != 0 || on["kvm2"] != 4 {
+			t.Errorf("guests on %v; waits %+v\n%s", on, func() any { s, _ := f.c.DriftStatus(); return s }(), f.dump())
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
 // A cancelled operation isn't retried until something new is approved for its instance.
 func TestCancelledStaysCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		defer l.startDriftController(driftcontrol.Options{})()
-		l.c.Halt()
-		l.wantInstances(2)
-		l.approve()
-		if _, err := l.rec.Propose(t.Context(),
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		defer f.startDriftController(driftcontrol.Options{})()
+		f.c.Halt()
+		f.wantInstances(2)
+		f.approve()
+		if _, err := f.rec.Propose(t.Context(),
 			state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)
-		for _, op := range l.rec.State().Operations.All() {
+		for _, op := range f.rec.State().Operations.All() {
 			if op.Phase == state.Pending && op.Action == state.Create {
 				t.Errorf("%s of %s was approved again", op.Action, op.Instance)
 			}
@@ -368,26 +279,26 @@ func TestCancelledStaysCancelled(t *testing.T) {
 // Repairs need approval if auto_apply is none or if they would disturb a guest.
 func TestRepairsAreJudged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.setSettings(state.Settings{AutoApply: state.ApplyNone})
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		defer l.startDriftController(driftcontrol.Options{})()
-		in, host := l.vm(0)
-		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+		f := newFleet(t, 1, false)
+		f.setSettings(state.Settings{AutoApply: state.ApplyNone})
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		defer f.startDriftController(driftcontrol.Options{})()
+		in, host := f.vm(0)
+		if err := f.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		if s, _ := l.c.DriftStatus(); len(s.Waits) == 0 || len(s.Reports) != 1 ||
-			l.powerOf(in.UUID) == hypervisor.PowerRunning {
+		if s, _ := f.c.DriftStatus(); len(s.Waits) == 0 || len(s.Reports) != 1 ||
+			f.powerOf(in.UUID) == hypervisor.PowerRunning {
 			t.Errorf("standing %+v", s)
 		}
-		l.setSettings(state.Settings{})
+		f.setSettings(state.Settings{})
 		time.Sleep(time.Minute)
-		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
-			t.Errorf("it isn't started when that is allowed\n%s", l.dump())
+		if f.powerOf(in.UUID) != hypervisor.PowerRunning {
+			t.Errorf("it isn't started when that is allowed\n%s", f.dump())
 		}
 	})
 }
@@ -396,22 +307,22 @@ func TestRepairsAreJudged(t *testing.T) {
 // confirmation there.
 func TestKeptFromTheBeginning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		defer l.startDriftController(driftcontrol.Options{})()
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		defer f.startDriftController(driftcontrol.Options{})()
 		time.Sleep(100 * time.Millisecond)
-		l.wantInstances(2)
-		l.apply()
+		f.wantInstances(2)
+		f.apply()
 		time.Sleep(3 * time.Second)
-		in, host := l.vm(0)
-		other, _ := l.vm(1)
-		h := l.openHost(host)
+		in, host := f.vm(0)
+		other, _ := f.vm(1)
+		h := f.openHost(host)
 		begun := time.Now()
 		if err := h.DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
-		for l.powerOf(in.UUID) != hypervisor.PowerRunning {
+		for f.powerOf(in.UUID) != hypervisor.PowerRunning {
 			time.Sleep(500 * time.Millisecond)
 			d, err := h.GetDomain(t.Context(), other.UUID)
 			if err == nil {
@@ -429,20 +340,20 @@ func TestKeptFromTheBeginning(t *testing.T) {
 
 // The guest was started by hand before its block said that it runs, so no start has told the record.
 func TestGuestThatWasStartedByHandIsKeptRunning(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.setPower(spec.Stopped)
-		l.apply()
-		in, host := l.vm(0)
-		l.must(l.openHost(host).StartDomain(t.Context(), in.UUID))
-		l.setPower(spec.Running)
-		l.apply()
-		l.checkConverged()
-		defer l.startDriftController(driftcontrol.Options{})()
-		l.must(l.openHost(host).DestroyDomain(t.Context(), in.UUID))
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.setPower(spec.Stopped)
+		f.apply()
+		in, host := f.vm(0)
+		f.must(f.openHost(host).StartDomain(t.Context(), in.UUID))
+		f.setPower(spec.Running)
+		f.apply()
+		f.checkConverged()
+		defer f.startDriftController(driftcontrol.Options{})()
+		f.must(f.openHost(host).DestroyDomain(t.Context(), in.UUID))
 		time.Sleep(5 * time.Minute)
-		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
-			t.Errorf("it stays off\n%s", l.dump())
+		if f.powerOf(in.UUID) != hypervisor.PowerRunning {
+			t.Errorf("it stays off\n%s", f.dump())
 		}
 	})
 }

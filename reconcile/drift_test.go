@@ -23,34 +23,34 @@ func TestDriftByHand(t *testing.T) {
 		kind    drift.Kind
 		wanted  spec.Power // "": running
 		auto    state.AutoApply
-		harm    func(l *lab, in *state.Instance, h hypervisor.Host) error
-		mended  func(l *lab, in *state.Instance) bool
+		harm    func(f *fleet, in *state.Instance, h hypervisor.Host) error
+		mended  func(f *fleet, in *state.Instance) bool
 		address string // of the report; "": the instance's
 	}{
 		"stopped": {
 			kind:   drift.Stopped,
-			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.DestroyDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
+			harm:   func(_ *fleet, in *state.Instance, h hypervisor.Host) error { return h.DestroyDomain(ctx, in.UUID) },
+			mended: func(f *fleet, in *state.Instance) bool { return f.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"saved": {
 			kind:   drift.Saved,
-			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.SaveDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
+			harm:   func(_ *fleet, in *state.Instance, h hypervisor.Host) error { return h.SaveDomain(ctx, in.UUID) },
+			mended: func(f *fleet, in *state.Instance) bool { return f.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"paused": {
 			kind:   drift.Paused,
-			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.PauseDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
+			harm:   func(_ *fleet, in *state.Instance, h hypervisor.Host) error { return h.PauseDomain(ctx, in.UUID) },
+			mended: func(f *fleet, in *state.Instance) bool { return f.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"running": {
 			kind: drift.Running, wanted: spec.Stopped, auto: state.ApplyAll,
-			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.StartDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerOff },
+			harm:   func(_ *fleet, in *state.Instance, h hypervisor.Host) error { return h.StartDomain(ctx, in.UUID) },
+			mended: func(f *fleet, in *state.Instance) bool { return f.powerOf(in.UUID) == hypervisor.PowerOff },
 		},
 		"redefined": {
 			kind: drift.Redefined,
-			harm: func(l *lab, in *state.Instance, h hypervisor.Host) error {
-				for _, d := range l.world.Truth().Domains {
+			harm: func(f *fleet, in *state.Instance, h hypervisor.Host) error {
+				for _, d := range f.world.Truth().Domains {
 					if d.UUID == in.UUID {
 						def := d.Definition
 						def.MemoryMiB *= 2
@@ -59,8 +59,8 @@ func TestDriftByHand(t *testing.T) {
 				}
 				return fmt.Errorf("no domain")
 			},
-			mended: func(l *lab, in *state.Instance) bool {
-				for _, d := range l.world.Truth().Domains {
+			mended: func(f *fleet, in *state.Instance) bool {
+				for _, d := range f.world.Truth().Domains {
 					if d.UUID == in.UUID {
 						return d.Definition.MemoryMiB == in.Size.MemoryMiB
 					}
@@ -70,8 +70,8 @@ func TestDriftByHand(t *testing.T) {
 		},
 		"renamed": {
 			kind: drift.Renamed, wanted: spec.Stopped,
-			harm: func(l *lab, in *state.Instance, h hypervisor.Host) error {
-				for _, d := range l.world.Truth().Domains {
+			harm: func(f *fleet, in *state.Instance, h hypervisor.Host) error {
+				for _, d := range f.world.Truth().Domains {
 					if d.UUID == in.UUID {
 						def := d.Definition
 						def.Name = "renamed-by-hand"
@@ -83,30 +83,30 @@ func TestDriftByHand(t *testing.T) {
 				}
 				return fmt.Errorf("no domain")
 			},
-			mended: func(l *lab, in *state.Instance) bool {
-				now, _ := l.rec.State().Instances.Get(string(in.Address))
+			mended: func(f *fleet, in *state.Instance) bool {
+				now, _ := f.rec.State().Instances.Get(string(in.Address))
 				return now.Domain == "renamed-by-hand"
 			},
 		},
 		"missing": {
 			kind: drift.Missing,
-			harm: func(_ *lab, in *state.Instance, h hypervisor.Host) error {
+			harm: func(_ *fleet, in *state.Instance, h hypervisor.Host) error {
 				if err := h.DestroyDomain(ctx, in.UUID); err != nil {
 					return err
 				}
 				return h.UndefineDomain(ctx, in.UUID)
 			},
-			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
+			mended: func(f *fleet, in *state.Instance) bool { return f.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"claim": {
 			kind: drift.Claim,
-			harm: func(l *lab, _ *state.Instance, h hypervisor.Host) error {
-				return h.ReleaseClaim(ctx, l.rec.State().ClusterID)
+			harm: func(f *fleet, _ *state.Instance, h hypervisor.Host) error {
+				return h.ReleaseClaim(ctx, f.rec.State().ClusterID)
 			},
-			mended: func(l *lab, in *state.Instance) bool {
-				_, n := l.vm(0)
-				claim, err := l.openHost(n).GetClaim(ctx)
-				return err == nil && claim.Cluster == l.rec.State().ClusterID
+			mended: func(f *fleet, in *state.Instance) bool {
+				_, n := f.vm(0)
+				claim, err := f.openHost(n).GetClaim(ctx)
+				return err == nil && claim.Cluster == f.rec.State().ClusterID
 			},
 			address: "host",
 		},
@@ -114,41 +114,41 @@ func TestDriftByHand(t *testing.T) {
 		for _, policy := range []state.DriftPolicy{state.DriftMend, state.DriftReport, state.DriftIgnore} {
 			t.Run(name+" "+string(policy), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := newLab(t, 2, false)
-					l.setSettings(state.Settings{
+					f := newFleet(t, 2, false)
+					f.setSettings(state.Settings{
 						AutoApply: c.auto, Drift: map[string]state.DriftPolicy{string(c.kind): policy},
 					})
-					l.startController()
-					defer l.kill()
-					l.wantInstances(1)
+					f.startController()
+					defer f.kill()
+					f.wantInstances(1)
 					if c.wanted != "" {
-						l.spec.Instances[0].State = c.wanted
+						f.spec.Instances[0].State = c.wanted
 					}
-					l.apply()
-					defer l.startDriftController(driftcontrol.Options{})()
+					f.apply()
+					defer f.startDriftController(driftcontrol.Options{})()
 					time.Sleep(2 * time.Minute)
-					if got := l.reports(); len(got) != 0 {
+					if got := f.reports(); len(got) != 0 {
 						t.Fatalf("before anything happened: %v", got)
 					}
-					in, host := l.vm(0)
-					if err := c.harm(l, in, l.openHost(host)); err != nil {
+					in, host := f.vm(0)
+					if err := c.harm(f, in, f.openHost(host)); err != nil {
 						t.Fatal(err)
 					}
 					time.Sleep(3 * time.Minute)
-					mended := c.mended(l, in)
-					told := len(l.reports()) > 0
+					mended := c.mended(f, in)
+					told := len(f.reports()) > 0
 					if mended != (policy == state.DriftMend) || told != (policy == state.DriftReport) {
-						t.Errorf("mended %v, told %v; notes %q\n%s", mended, l.reports(), l.notes(), l.dump())
+						t.Errorf("mended %v, told %v; notes %q\n%s", mended, f.reports(), f.notes(), f.dump())
 					}
-					if noted := l.hasNote(string(c.kind) + ":"); noted != (policy != state.DriftIgnore) {
-						t.Errorf("the history says %q", l.notes())
+					if noted := f.hasNote(string(c.kind) + ":"); noted != (policy != state.DriftIgnore) {
+						t.Errorf("the history says %q", f.notes())
 					}
 					if policy == state.DriftReport {
 						want := string(c.kind) + " " + string(in.Address)
 						if c.address == "host" {
 							want = string(c.kind) + " " + string(in.Host)
 						}
-						if got := l.reports(); !slices.Equal(got, []string{want}) {
+						if got := f.reports(); !slices.Equal(got, []string{want}) {
 							t.Errorf("reports %q, want %q", got, want)
 						}
 					}
@@ -164,18 +164,18 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind   drift.Kind
 		shared bool
-		harm   func(l *lab, in *state.Instance, host int) error
-		heal   func(l *lab, in *state.Instance, host int) error
+		harm   func(f *fleet, in *state.Instance, host int) error
+		heal   func(f *fleet, in *state.Instance, host int) error
 	}{
-		"disk": {drift.Disk, false, func(l *lab, in *state.Instance, host int) error {
-			h := l.openHost(host)
+		"disk": {drift.Disk, false, func(f *fleet, in *state.Instance, host int) error {
+			h := f.openHost(host)
 			if err := h.DestroyDomain(ctx, in.UUID); err != nil {
 				return err
 			}
 			return h.DeleteVolume(ctx, hypervisor.Pool{Path: "/srv/vms"}, in.Disks[0].Path[len("/srv/vms/"):])
 		}, nil},
-		"shared disk": {drift.Disk, true, func(l *lab, in *state.Instance, host int) error {
-			h := l.openHost(host)
+		"shared disk": {drift.Disk, true, func(f *fleet, in *state.Instance, host int) error {
+			h := f.openHost(host)
 			if err := h.DestroyDomain(ctx, in.UUID); err != nil {
 				return err
 			}
@@ -183,56 +183,56 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 				in.Disks[0].Path[len("/srv/vms/"):])
 		}, nil},
 		"pool": {drift.Pool, true,
-			func(l *lab, _ *state.Instance, host int) error {
-				return l.world.Do(fmt.Sprintf("unmount kvm%d /srv/vms", host))
+			func(f *fleet, _ *state.Instance, host int) error {
+				return f.world.Do(fmt.Sprintf("unmount kvm%d /srv/vms", host))
 			},
-			func(l *lab, _ *state.Instance, host int) error {
-				return l.world.Do(fmt.Sprintf("mount kvm%d /srv/vms", host))
+			func(f *fleet, _ *state.Instance, host int) error {
+				return f.world.Do(fmt.Sprintf("mount kvm%d /srv/vms", host))
 			}},
 		"host": {drift.Host, true,
-			func(l *lab, _ *state.Instance, host int) error { return l.world.Do(fmt.Sprintf("cut kvm%d", host)) },
-			func(l *lab, _ *state.Instance, host int) error { return l.world.Do(fmt.Sprintf("up kvm%d", host)) }},
+			func(f *fleet, _ *state.Instance, host int) error { return f.world.Do(fmt.Sprintf("cut kvm%d", host)) },
+			func(f *fleet, _ *state.Instance, host int) error { return f.world.Do(fmt.Sprintf("up kvm%d", host)) }},
 		"network": {drift.Network, false,
-			func(l *lab, _ *state.Instance, host int) error {
-				return l.world.Do(fmt.Sprintf("unplug kvm%d br0", host))
+			func(f *fleet, _ *state.Instance, host int) error {
+				return f.world.Do(fmt.Sprintf("unplug kvm%d br0", host))
 			},
-			func(l *lab, _ *state.Instance, host int) error {
-				return l.world.Do(fmt.Sprintf("plug kvm%d br0", host))
+			func(f *fleet, _ *state.Instance, host int) error {
+				return f.world.Do(fmt.Sprintf("plug kvm%d br0", host))
 			}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, c.shared)
-				l.setSettings(state.Settings{AutoApply: state.ApplyAll})
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
-				l.apply()
-				defer l.startDriftController(driftcontrol.Options{})()
+				f := newFleet(t, 3, c.shared)
+				f.setSettings(state.Settings{AutoApply: state.ApplyAll})
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
+				f.apply()
+				defer f.startDriftController(driftcontrol.Options{})()
 				time.Sleep(2 * time.Minute)
-				in, host := l.vm(0)
-				approvals := l.rec.State().Approvals
-				if err := c.harm(l, in, host); err != nil {
+				in, host := f.vm(0)
+				approvals := f.rec.State().Approvals
+				if err := c.harm(f, in, host); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(5 * time.Minute)
-				if !slices.ContainsFunc(l.reports(), func(r string) bool {
+				if !slices.ContainsFunc(f.reports(), func(r string) bool {
 					return strings.HasPrefix(r, string(c.kind)+" ")
-				}) || !l.hasNote(string(c.kind)+":") {
-					t.Errorf("reports %q, history %q", l.reports(), l.notes())
+				}) || !f.hasNote(string(c.kind)+":") {
+					t.Errorf("reports %q, history %q", f.reports(), f.notes())
 				}
-				if l.rec.State().Approvals != approvals {
-					t.Errorf("something was done\n%s", l.dump())
+				if f.rec.State().Approvals != approvals {
+					t.Errorf("something was done\n%s", f.dump())
 				}
 				if c.heal == nil {
 					return
 				}
-				if err := c.heal(l, in, host); err != nil {
+				if err := c.heal(f, in, host); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(3 * time.Minute)
-				if got := l.reports(); len(got) != 0 || !l.hasNote("no longer so") {
-					t.Errorf("after it was put right: reports %q, history %q", got, l.notes())
+				if got := f.reports(); len(got) != 0 || !f.hasNote("no longer so") {
+					t.Errorf("after it was put right: reports %q, history %q", got, f.notes())
 				}
 			})
 		})

@@ -16,51 +16,45 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func withDataVolume(l *lab) {
-	l.wantInstances(1)
-	l.volumes(1024, 0)
-}
-
-func (l *lab) detachAll() {
-	for i := range l.spec.Instances {
-		l.spec.Instances[i].Attach = nil
-	}
+func withDataVolume(f *fleet) {
+	f.wantInstances(1)
+	f.volumes(1024, 0)
 }
 
 // takingCalls are the calls that take something from a running guest.
 var takingCalls = []string{"DetachDisk", "DetachNIC", "ChangeMedium"}
 
-func (l *lab) forbidTaking() {
+func (f *fleet) forbidTaking() {
 	for _, method := range takingCalls {
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: method})
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: method})
 	}
 }
 
 // pairedEdits are edits of a guest on kvm1 that has a volume, two NICs and a medium.
-var pairedEdits = map[string]func(*lab){
-	"attach": func(l *lab) {
-		l.spec.Instances[0].Attach = append(slices.Clip(l.spec.Instances[0].Attach), spec.Attach{Volume: "volume.more"})
+var pairedEdits = map[string]func(*fleet){
+	"attach": func(f *fleet) {
+		f.spec.Instances[0].Attach = append(slices.Clip(f.spec.Instances[0].Attach), spec.Attach{Volume: "volume.more"})
 	},
-	"delete a volume": func(l *lab) {
-		l.dropFirstAttach()
-		l.spec.Volumes, l.spec.Removed = l.spec.Volumes[1:], []spec.Removed{{From: "volume.data", Destroy: true}}
+	"delete a volume": func(f *fleet) {
+		f.dropFirstAttach()
+		f.spec.Volumes, f.spec.Removed = f.spec.Volumes[1:], []spec.Removed{{From: "volume.data", Destroy: true}}
 	},
-	"detach":        (*lab).dropFirstAttach,
-	"eject":         func(l *lab) { l.spec.Instances[0].CDROMs = []spec.CDROM{{}} },
-	"grow a volume": func(l *lab) { l.spec.Volumes[0].Size *= 2 },
-	"move":          func(l *lab) { l.spec.Instances[0].Host = "host.kvm2" },
-	"pause":         func(l *lab) { l.setPower(spec.Paused) },
-	"rebuild":       (*lab).newImageBesideDVD,
-	"remove a NIC":  func(l *lab) { l.spec.Instances[0].NICs = l.spec.Instances[0].NICs[:1] },
-	"rescue":        func(l *lab) { l.setPower(spec.Rescued) },
-	"resize":        (*lab).grow,
-	"shelve":        func(l *lab) { l.setPower(spec.Shelved) },
-	"stop":          func(l *lab) { l.setPower(spec.Stopped) },
-	"suspend":       func(l *lab) { l.setPower(spec.Suspended) },
+	"detach":        (*fleet).dropFirstAttach,
+	"eject":         func(f *fleet) { f.spec.Instances[0].CDROMs = []spec.CDROM{{}} },
+	"grow a volume": func(f *fleet) { f.spec.Volumes[0].Size *= 2 },
+	"move":          func(f *fleet) { f.spec.Instances[0].Host = "host.kvm2" },
+	"pause":         func(f *fleet) { f.setPower(spec.Paused) },
+	"rebuild":       (*fleet).newImageBesideDVD,
+	"remove a NIC":  func(f *fleet) { f.spec.Instances[0].NICs = f.spec.Instances[0].NICs[:1] },
+	"rescue":        func(f *fleet) { f.setPower(spec.Rescued) },
+	"resize":        (*fleet).grow,
+	"shelve":        func(f *fleet) { f.setPower(spec.Shelved) },
+	"stop":          func(f *fleet) { f.setPower(spec.Stopped) },
+	"suspend":       func(f *fleet) { f.setPower(spec.Suspended) },
 }
 
-func (l *lab) dropFirstAttach() {
-	l.spec.Instances[0].Attach = slices.DeleteFunc(slices.Clone(l.spec.Instances[0].Attach),
+func (f *fleet) dropFirstAttach() {
+	f.spec.Instances[0].Attach = slices.DeleteFunc(slices.Clone(f.spec.Instances[0].Attach),
 		func(at spec.Attach) bool { return at.Volume != "volume.more" })
 }
 
@@ -69,9 +63,9 @@ var dvd = spec.Image{
 	Checksum: "sha256:" + strings.Repeat("3", 64),
 }
 
-func (l *lab) newImageBesideDVD() {
-	l.newImage()
-	l.spec.Images = append(l.spec.Images, dvd)
+func (f *fleet) newImageBesideDVD() {
+	f.newImage()
+	f.spec.Images = append(f.spec.Images, dvd)
 }
 
 // TestEveryPairOfEdits: a plan that shuts a guest down takes nothing from it before, its lines are in the order of its
@@ -92,35 +86,35 @@ func TestEveryPairOfEdits(t *testing.T) {
 }
 
 func checkEdits(t *testing.T, names ...string) {
-	inLabOfThree(t, false, func(t *testing.T, l *lab) {
-		l.twoNICs()
-		l.spec.Instances, l.spec.Images = l.spec.Instances[:1], append(l.spec.Images, dvd)
-		l.spec.Instances[0].CDROMs = []spec.CDROM{{Image: dvd.Address}}
-		l.volumes(1024, 0)
-		l.spec.Volumes = append(l.spec.Volumes,
+	inFleetOfThree(t, false, func(t *testing.T, f *fleet) {
+		f.twoNICs()
+		f.spec.Instances, f.spec.Images = f.spec.Instances[:1], append(f.spec.Images, dvd)
+		f.spec.Instances[0].CDROMs = []spec.CDROM{{Image: dvd.Address}}
+		f.volumes(1024, 0)
+		f.spec.Volumes = append(f.spec.Volumes,
 			spec.Volume{Address: "volume.more", Name: "more", Size: 512, Pool: "pool.vms"})
-		l.applyOnFirst()
+		f.applyOnFirst()
 		for _, name := range names {
-			pairedEdits[name](l)
+			pairedEdits[name](f)
 		}
-		plan := l.plan()
+		plan := f.plan()
 		checkLinesInOrder(t, plan)
 		if slices.ContainsFunc(plan.Operations, func(op state.Operation) bool {
 			return op.ShutsDown() && op.Action != state.Suspend
 		}) {
-			l.forbidTaking()
+			f.forbidTaking()
 		}
-		l.apply()
-		for id, op := range l.rec.State().Operations.All() {
+		f.apply()
+		for id, op := range f.rec.State().Operations.All() {
 			if op.Phase != state.Done {
 				t.Errorf("operation %s (%s) is %s: %s", id, op.Action, op.Phase, op.Error)
 			}
 		}
-		want := l.spec.Instances[0].State
-		if runs := l.runningTotal() == 1; runs != (want == spec.Running || want == spec.Rescued) && want != spec.Paused {
-			t.Errorf("the guest is wanted %s, and runs: %t\n%s", want, runs, l.dump())
+		want := f.spec.Instances[0].State
+		if runs := f.runningTotal() == 1; runs != (want == spec.Running || want == spec.Rescued) && want != spec.Paused {
+			t.Errorf("the guest is wanted %s, and runs: %t\n%s", want, runs, f.dump())
 		}
-		l.checkNoViolations()
+		f.checkNoViolations()
 	})
 }
 
@@ -143,44 +137,44 @@ func checkLinesInOrder(t *testing.T, plan *plan.Plan) {
 
 // A guest that is shut down to lose a volume counts against its update limit until it has been restarted.
 func TestSplitRestartsHeedTheUpdateLimit(t *testing.T) {
-	inLabOfThree(t, true, func(t *testing.T, l *lab) {
-		l.wantInstances(3)
-		l.volumes(1024, 0, 1)
-		l.apply()
-		l.kill()
-		l.opts.Trace = func(state.Operation, string, operation.TracePoint) {
-			if n := l.runningTotal(); n < 2 {
+	inFleetOfThree(t, true, func(t *testing.T, f *fleet) {
+		f.wantInstances(3)
+		f.volumes(1024, 0, 1)
+		f.apply()
+		f.kill()
+		f.opts.Trace = func(state.Operation, string, operation.TracePoint) {
+			if n := f.runningTotal(); n < 2 {
 				t.Errorf("only %d guests run", n)
 			}
 		}
-		l.startController()
-		l.forbidTaking()
-		l.detachAll()
-		l.grow()
-		l.apply()
-		l.checkConverged()
+		f.startController()
+		f.forbidTaking()
+		f.detachAll()
+		f.grow()
+		f.apply()
+		f.checkConverged()
 	})
 }
 
 func TestGuestRunsAgainIfItsSplitRestartFails(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for _, action := range []state.Action{state.Detach, state.Resize} {
-		inLabOfThree(t, true, func(t *testing.T, l *lab) {
-			withDataVolume(l)
-			l.apply()
-			l.kill()
-			l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		inFleetOfThree(t, true, func(t *testing.T, f *fleet) {
+			withDataVolume(f)
+			f.apply()
+			f.kill()
+			f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 				if op.Action == action && step == "define" && when == operation.Before {
-					l.must(l.world.Do("fail * DefineDomain x1"))
+					f.must(f.world.Do("fail * DefineDomain x1"))
 				}
 			}
-			l.startController()
-			l.detachAll()
-			l.grow()
-			l.tryToApply(time.Hour)
-			l.checkFailedWith(action, "simulated fault")
-			if l.runningTotal() != 1 {
-				t.Errorf("the guest stays off after its %s has failed\n%s", action, l.dump())
+			f.startController()
+			f.detachAll()
+			f.grow()
+			f.tryToApply(time.Hour)
+			f.checkFailedWith(action, "simulated fault")
+			if f.runningTotal() != 1 {
+				t.Errorf("the guest stays off after its %s has failed\n%s", action, f.dump())
 			}
 		})
 	}
@@ -188,21 +182,21 @@ func TestGuestRunsAgainIfItsSplitRestartFails(t *testing.T) {
 
 func TestNothingIsTakenFromAGuestThatWasStartedAfterItsStop(t *testing.T) {
 	tier.Of(t, tier.CI)
-	inLabOfThree(t, true, func(t *testing.T, l *lab) {
-		withDataVolume(l)
-		l.applyOnFirst()
-		l.kill()
-		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+	inFleetOfThree(t, true, func(t *testing.T, f *fleet) {
+		withDataVolume(f)
+		f.applyOnFirst()
+		f.kill()
+		f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Action == state.Detach && step == "unplug" && when == operation.Before {
-				l.must(l.world.OpenDirect("kvm1").StartDomain(t.Context(), l.only().UUID))
+				f.must(f.world.OpenDirect("kvm1").StartDomain(t.Context(), f.only().UUID))
 			}
 		}
-		l.startController()
-		l.detachAll()
-		l.setPower(spec.Stopped)
-		l.tryToApply(time.Hour)
-		l.checkFailedWith(state.Detach, "somebody else has started it")
-		if d := l.firstDomain(); d.Power != hypervisor.PowerRunning || len(d.Disks) != len(l.only().Disks) {
+		f.startController()
+		f.detachAll()
+		f.setPower(spec.Stopped)
+		f.tryToApply(time.Hour)
+		f.checkFailedWith(state.Detach, "somebody else has started it")
+		if d := f.firstDomain(); d.Power != hypervisor.PowerRunning || len(d.Disks) != len(f.only().Disks) {
 			t.Errorf("the guest is %s with %v", d.Power, d.Disks)
 		}
 	})
@@ -212,31 +206,31 @@ func TestNothingIsTakenFromAGuestThatWasStartedAfterItsStop(t *testing.T) {
 func TestGuestRunsAgainIfItsSplitRestartIsWithdrawn(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for _, during := range []string{"shutdown", "unplug"} {
-		inLabOfThree(t, true, func(t *testing.T, l *lab) {
-			withDataVolume(l)
-			l.apply()
-			l.kill()
-			l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
-				for op := range l.rec.State().Open() {
+		inFleetOfThree(t, true, func(t *testing.T, f *fleet) {
+			withDataVolume(f)
+			f.apply()
+			f.kill()
+			f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+				for op := range f.rec.State().Open() {
 					if op.WasOn && step == during && when == operation.Before {
-						_, err := l.rec.Propose(t.Context(),
+						_, err := f.rec.Propose(t.Context(),
 							state.Command{Cancel: &state.Cancel{Operations: []string{op.ID}}})
-						l.must(err)
+						f.must(err)
 					}
 				}
 			}
-			l.startController()
-			l.forbidTaking()
-			l.detachAll()
-			l.grow()
-			l.tryToApply(time.Hour)
-			for id, op := range l.rec.State().Operations.All() {
+			f.startController()
+			f.forbidTaking()
+			f.detachAll()
+			f.grow()
+			f.tryToApply(time.Hour)
+			for id, op := range f.rec.State().Operations.All() {
 				if op.Phase != state.Done && op.Phase != state.Cancelled || op.WasOn && op.Phase != state.Cancelled {
 					t.Errorf("operation %s (%s) is %s: %s", id, op.Action, op.Phase, op.Error)
 				}
 			}
-			if l.runningTotal() != 1 {
-				t.Errorf("the guest stays off after a withdrawal during the step %s\n%s", during, l.dump())
+			if f.runningTotal() != 1 {
+				t.Errorf("the guest stays off after a withdrawal during the step %s\n%s", during, f.dump())
 			}
 		})
 	}
@@ -244,15 +238,15 @@ func TestGuestRunsAgainIfItsSplitRestartIsWithdrawn(t *testing.T) {
 
 func TestGuestRunsOnIfTheImageOfItsSplitRebuildFails(t *testing.T) {
 	tier.Of(t, tier.CI)
-	inLabOfThree(t, true, func(t *testing.T, l *lab) {
-		withDataVolume(l)
-		l.apply()
-		l.must(l.world.Do("fail * CreateVolume"))
-		l.detachAll()
-		l.newImage()
-		l.tryToApply(time.Hour)
-		if d := stampedDomains(l.world.Truth())[0]; !d.Power.Active() || d.Starts != 1 {
-			t.Errorf("the guest is %s after %d starts\n%s", d.Power, d.Starts, l.dump())
+	inFleetOfThree(t, true, func(t *testing.T, f *fleet) {
+		withDataVolume(f)
+		f.apply()
+		f.must(f.world.Do("fail * CreateVolume"))
+		f.detachAll()
+		f.newImage()
+		f.tryToApply(time.Hour)
+		if d := stampedDomains(f.world.Truth())[0]; !d.Power.Active() || d.Starts != 1 {
+			t.Errorf("the guest is %s after %d starts\n%s", d.Power, d.Starts, f.dump())
 		}
 	})
 }

@@ -51,95 +51,95 @@ func newFickleScheduler(t *testing.T) *fickleScheduler {
 }
 
 // withExternal runs a test on four hosts with a fickle scheduler and one instance in the spec.
-func withExternal(t *testing.T, test func(*testing.T, *lab, *fickleScheduler)) {
+func withExternal(t *testing.T, test func(*testing.T, *fleet, *fickleScheduler)) {
 	s := newFickleScheduler(t)
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 4, true)
-		l.spec.Scheduler.External = s.url
-		l.wantInstances(1)
-		l.startController()
-		defer l.kill()
-		test(t, l, s)
+		f := newFleet(t, 4, true)
+		f.spec.Scheduler.External = s.url
+		f.wantInstances(1)
+		f.startController()
+		defer f.kill()
+		test(t, f, s)
 	})
 }
 
-func (l *lab) checkPlaced(s *fickleScheduler, host int, calls int32) {
-	l.t.Helper()
-	if _, at := l.vm(0); at != host || s.calls.Load() != calls {
-		l.t.Errorf("on kvm%d after %d calls, want kvm%d after %d", at, s.calls.Load(), host, calls)
+func (f *fleet) checkPlaced(s *fickleScheduler, host int, calls int32) {
+	f.t.Helper()
+	if _, at := f.vm(0); at != host || s.calls.Load() != calls {
+		f.t.Errorf("on kvm%d after %d calls, want kvm%d after %d", at, s.calls.Load(), host, calls)
 	}
 }
 
 func TestApprovalUsesTheAnswersOfItsPlan(t *testing.T) {
-	withExternal(t, func(_ *testing.T, l *lab, s *fickleScheduler) {
-		l.apply()
-		l.checkConverged()
-		l.checkPlaced(s, 4, 1)
+	withExternal(t, func(_ *testing.T, f *fleet, s *fickleScheduler) {
+		f.apply()
+		f.checkConverged()
+		f.checkPlaced(s, 4, 1)
 	})
 }
 
 func TestNewLeaderAsksAgainOnce(t *testing.T) {
-	withExternal(t, func(t *testing.T, l *lab, s *fickleScheduler) {
-		plan := l.plan()
-		l.kill()
-		l.startController()
+	withExternal(t, func(t *testing.T, f *fleet, s *fickleScheduler) {
+		plan := f.plan()
+		f.kill()
+		f.startController()
 		for _, wantStale := range []bool{true, false} {
-			got, err := l.c.Approve(t.Context(), planner.Approval{Spec: new(l.copySpec()), Digest: plan.Digest})
+			got, err := f.c.Approve(t.Context(), planner.Approval{Spec: new(f.copySpec()), Digest: plan.Digest})
 			if err != nil || got.Stale != wantStale {
 				t.Fatalf("stale: %t, %v", got.Stale, err)
 			}
 			plan = got.Plan
 		}
-		l.wait(time.Hour)
-		l.checkPlaced(s, 3, 2)
+		f.wait(time.Hour)
+		f.checkPlaced(s, 3, 2)
 	})
 }
 
 func TestRetryAsksTheExternalScheduler(t *testing.T) {
-	withExternal(t, func(_ *testing.T, l *lab, s *fickleScheduler) {
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm4", Method: "StartDomain"})
-		l.apply()
-		l.checkPlaced(s, 3, 2)
+	withExternal(t, func(_ *testing.T, f *fleet, s *fickleScheduler) {
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm4", Method: "StartDomain"})
+		f.apply()
+		f.checkPlaced(s, 3, 2)
 	})
 }
 
 func TestUnshelveAsksTheExternalScheduler(t *testing.T) {
-	withExternal(t, func(_ *testing.T, l *lab, s *fickleScheduler) {
+	withExternal(t, func(_ *testing.T, f *fleet, s *fickleScheduler) {
 		for _, power := range []spec.Power{spec.Running, spec.Shelved, spec.Running} {
-			l.setPower(power)
-			l.apply()
+			f.setPower(power)
+			f.apply()
 		}
-		l.checkPlaced(s, 3, 2)
+		f.checkPlaced(s, 3, 2)
 	})
 }
 
 func TestOfferAsksOnce(t *testing.T) {
-	withExternal(t, func(_ *testing.T, l *lab, s *fickleScheduler) {
-		l.offer(planner.Policy{})
-		l.wait(time.Hour)
-		l.checkPlaced(s, 4, 1)
+	withExternal(t, func(_ *testing.T, f *fleet, s *fickleScheduler) {
+		f.offer(planner.Policy{})
+		f.wait(time.Hour)
+		f.checkPlaced(s, 4, 1)
 	})
 }
 
 func TestDriftControllerOutlastsAFailedScheduler(t *testing.T) {
-	withExternal(t, func(t *testing.T, l *lab, s *fickleScheduler) {
-		l.apply()
-		l.setMode(4, spec.ModeDrain)
+	withExternal(t, func(t *testing.T, f *fleet, s *fickleScheduler) {
+		f.apply()
+		f.setMode(4, spec.ModeDrain)
 		s.calls.Store(0) // The scheduler accepts the draining host only, so the guest stays for now.
-		l.apply()
+		f.apply()
 		s.down.Store(true)
-		in, _ := l.vm(0)
-		if err := l.openHost(4).DestroyDomain(t.Context(), in.UUID); err != nil {
+		in, _ := f.vm(0)
+		if err := f.openHost(4).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
-		defer l.startDriftController(driftcontrol.Options{})()
+		defer f.startDriftController(driftcontrol.Options{})()
 		time.Sleep(10 * time.Minute)
-		status, _ := l.c.DriftStatus()
-		if said, _ := json.Marshal(status); !strings.Contains(string(said), "out of order") || l.runningTotal() != 1 {
-			t.Errorf("%d guests run; the status is %s", l.runningTotal(), said)
+		status, _ := f.c.DriftStatus()
+		if said, _ := json.Marshal(status); !strings.Contains(string(said), "out of order") || f.runningTotal() != 1 {
+			t.Errorf("%d guests run; the status is %s", f.runningTotal(), said)
 		}
 		s.down.Store(false)
 		time.Sleep(10 * time.Minute)
-		l.checkPlaced(s, 3, 2)
+		f.checkPlaced(s, 3, 2)
 	})
 }

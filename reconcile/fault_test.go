@@ -1,7 +1,6 @@
 package reconcile_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -49,22 +47,22 @@ func TestLostAnswers(t *testing.T) {
 			for _, kind := range []sim.FaultKind{sim.Lose, sim.Drop} {
 				t.Run(fmt.Sprintf("%s/%s %s", s.name, kind, method), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						l := newLab(t, 3, s.shared)
-						l.startController()
-						defer l.kill()
-						s.setup(l)
-						l.apply()
-						s.change(l)
-						l.world.Inject(sim.Fault{Kind: kind, Method: method, Times: 1})
-						l.apply()
-						l.apply()
+						f := newFleet(t, 3, s.shared)
+						f.startController()
+						defer f.kill()
+						s.setup(f)
+						f.apply()
+						s.change(f)
+						f.world.Inject(sim.Fault{Kind: kind, Method: method, Times: 1})
+						f.apply()
+						f.apply()
 						if s.name == "back up into a pool, and prune" {
-							l.checkStoringFailed()
+							f.checkStoringFailed()
 						} else {
-							l.checkConverged()
+							f.checkConverged()
 						}
-						if got := l.runningTotal(); got != s.guests {
-							t.Errorf("%d guests run, want %d\n%s", got, s.guests, l.dump())
+						if got := f.runningTotal(); got != s.guests {
+							t.Errorf("%d guests run, want %d\n%s", got, s.guests, f.dump())
 						}
 					})
 				})
@@ -75,13 +73,13 @@ func TestLostAnswers(t *testing.T) {
 
 // checkStoringFailed is for a backup that is interrupted after it has released its guest, and so can't begin again. It
 // must fail, leave no file, and let the next one succeed.
-func (l *lab) checkStoringFailed() {
-	l.t.Helper()
-	l.wantLastFailure(state.TakeSnapshot, "outcome unknown")
-	l.checkBackupFiles()
-	l.backUpNow()
-	l.checkBackupFiles()
-	l.checkPlanEmpty()
+func (f *fleet) checkStoringFailed() {
+	f.t.Helper()
+	f.wantLastFailure(state.TakeSnapshot, "outcome unknown")
+	f.checkBackupFiles()
+	f.backUpNow()
+	f.checkBackupFiles()
+	f.checkPlanEmpty()
 }
 
 // TestFailedLaunch tries other hosts, three in all, and leaves nothing on those that failed.
@@ -89,19 +87,19 @@ func TestFailedLaunch(t *testing.T) {
 	for _, method := range []string{"CreateVolume", "UploadVolume", "DefineDomain", "StartDomain"} {
 		for bad, want := range map[int]int{2: 1, 3: 0} {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 4, false)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
+				f := newFleet(t, 4, false)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
 				for i := range bad {
-					l.world.Inject(sim.Fault{Kind: sim.Fail, Host: fmt.Sprintf("kvm%d", i+1), Method: method})
+					f.world.Inject(sim.Fault{Kind: sim.Fail, Host: fmt.Sprintf("kvm%d", i+1), Method: method})
 				}
-				l.apply()
-				l.checkInvariants()
-				if got := l.runningTotal(); got != want {
-					t.Errorf("%s fails on %d hosts: %d guests run, want %d\n%s", method, bad, got, want, l.dump())
+				f.apply()
+				f.checkInvariants()
+				if got := f.runningTotal(); got != want {
+					t.Errorf("%s fails on %d hosts: %d guests run, want %d\n%s", method, bad, got, want, f.dump())
 				}
-				for _, op := range l.rec.State().Operations.All() {
+				for _, op := range f.rec.State().Operations.All() {
 					if op.Action == state.Create && len(op.Tried) != 2 {
 						t.Errorf("%s fails on %d hosts: tried %v before %s", method, bad, op.Tried, op.To)
 					}
@@ -115,23 +113,23 @@ func TestFailedLaunch(t *testing.T) {
 func TestFailedMigration(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, shared)
-			l.startController()
-			defer l.kill()
-			l.wantInstances(2)
-			l.apply()
-			l.setMode(1, spec.ModeDrain)
-			l.world.Inject(sim.Fault{Kind: sim.Break, Host: "kvm1", Method: "Migrate"})
-			before := l.runningByHost()
-			l.apply()
-			l.checkInvariants()
-			if after := l.runningByHost(); after["kvm1"] != before["kvm1"] || l.runningTotal() != 2 {
-				t.Errorf("before %v, after a failed drain %v\n%s", before, after, l.dump())
+			f := newFleet(t, 2, shared)
+			f.startController()
+			defer f.kill()
+			f.wantInstances(2)
+			f.apply()
+			f.setMode(1, spec.ModeDrain)
+			f.world.Inject(sim.Fault{Kind: sim.Break, Host: "kvm1", Method: "Migrate"})
+			before := f.runningByHost()
+			f.apply()
+			f.checkInvariants()
+			if after := f.runningByHost(); after["kvm1"] != before["kvm1"] || f.runningTotal() != 2 {
+				t.Errorf("before %v, after a failed drain %v\n%s", before, after, f.dump())
 			}
-			l.world.ClearFaults("*")
-			l.apply()
-			if l.runningByHost()["kvm1"] != 0 || l.runningTotal() != 2 {
-				t.Errorf("after the next apply: %v\n%s", l.runningByHost(), l.dump())
+			f.world.ClearFaults("*")
+			f.apply()
+			if f.runningByHost()["kvm1"] != 0 || f.runningTotal() != 2 {
+				t.Errorf("after the next apply: %v\n%s", f.runningByHost(), f.dump())
 			}
 		})
 	}
@@ -141,29 +139,29 @@ func TestFailedMigration(t *testing.T) {
 // host wakes up and executes its queued calls, exactly one guest runs.
 func TestHungHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
+		f := newFleet(t, 3, true)
 		hang := true
-		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if step == "start" && when == operation.Before && hang { // Only one worker at a time gets this far.
 				hang = false
-				l.world.SetCondition(l.hostName(op.To), sim.Hung)
+				f.world.SetCondition(f.hostName(op.To), sim.Hung)
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		inst, ok := l.rec.State().Instances.Get("instance.vm[0]")
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		inst, ok := f.rec.State().Instances.Get("instance.vm[0]")
 		if !ok || inst.Phase != state.Frozen {
-			t.Fatalf("a guest that may start any time is %+v\n%s", inst, l.dump())
+			t.Fatalf("a guest that may start any time is %+v\n%s", inst, f.dump())
 		}
-		l.apply()
-		l.world.SetCondition(l.hostName(inst.Host), sim.Up)
+		f.apply()
+		f.world.SetCondition(f.hostName(inst.Host), sim.Up)
 		time.Sleep(time.Minute) // virtual: parked operations are tried again
-		l.apply()
-		l.checkPlanEmpty()
-		if l.runningTotal() != 1 {
-			t.Errorf("%v guests run\n%s", l.runningByHost(), l.dump())
+		f.apply()
+		f.checkPlanEmpty()
+		if f.runningTotal() != 1 {
+			t.Errorf("%v guests run\n%s", f.runningByHost(), f.dump())
 		}
 	})
 }
@@ -171,23 +169,23 @@ func TestHungHost(t *testing.T) {
 // TestLateStart lets a start take effect long after the next epoch has taken over.
 func TestLateStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "StartDomain", After: 40 * time.Second, Times: 1})
-		l.startController()
-		l.wantInstances(1)
-		l.approve()
+		f := newFleet(t, 3, true)
+		f.world.Inject(sim.Fault{Kind: sim.Late, Method: "StartDomain", After: 40 * time.Second, Times: 1})
+		f.startController()
+		f.wantInstances(1)
+		f.approve()
 		time.Sleep(100 * time.Millisecond)
-		l.kill()
-		l.startController()
-		defer l.kill()
-		l.apply()
-		l.wantInstances(0)
-		l.apply()
+		f.kill()
+		f.startController()
+		defer f.kill()
+		f.apply()
+		f.wantInstances(0)
+		f.apply()
 		time.Sleep(5 * time.Minute)
-		l.apply()
-		l.checkConverged()
-		if l.runningTotal() != 0 {
-			t.Errorf("a late start runs %v\n%s", l.runningByHost(), l.dump())
+		f.apply()
+		f.checkConverged()
+		if f.runningTotal() != 0 {
+			t.Errorf("a late start runs %v\n%s", f.runningByHost(), f.dump())
 		}
 	})
 }
@@ -195,19 +193,19 @@ func TestLateStart(t *testing.T) {
 // TestLateDefinitionGoesBeforeALateStart: both calls reach the host after its guest has moved away.
 func TestLateDefinitionGoesBeforeALateStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 3 * time.Minute, Times: 1})
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "StartDomain", After: 4 * time.Minute, Times: 1})
-		l.wantInstances(1)
-		l.applyOnFirst()
-		defer l.startDriftController(driftcontrol.Options{Housekeeping: time.Hour})()
-		l.setMode(1, spec.ModeDrain)
-		l.apply()
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 3 * time.Minute, Times: 1})
+		f.world.Inject(sim.Fault{Kind: sim.Late, Method: "StartDomain", After: 4 * time.Minute, Times: 1})
+		f.wantInstances(1)
+		f.applyOnFirst()
+		defer f.startDriftController(driftcontrol.Options{Housekeeping: time.Hour})()
+		f.setMode(1, spec.ModeDrain)
+		f.apply()
 		time.Sleep(10 * time.Minute)
-		if l.checkNoViolations(); l.world.TriggeredFaults()[sim.Late] != 2 || l.only().Host != "host.kvm2" {
-			t.Error(l.dump())
+		if f.checkNoViolations(); f.world.TriggeredFaults()[sim.Late] != 2 || f.only().Host != "host.kvm2" {
+			t.Error(f.dump())
 		}
 	})
 }
@@ -215,21 +213,21 @@ func TestLateDefinitionGoesBeforeALateStart(t *testing.T) {
 // TestSweepSparesADefinitionThatWasMovedByHand: the guest's host was last observed while it still had its own.
 func TestSweepSparesADefinitionThatWasMovedByHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.setPower(spec.Stopped)
-		l.applyOnFirst()
-		defer l.startDriftController(driftcontrol.Options{Interval: time.Hour, Housekeeping: time.Hour})()
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.setPower(spec.Stopped)
+		f.applyOnFirst()
+		defer f.startDriftController(driftcontrol.Options{Interval: time.Hour, Housekeeping: time.Hour})()
 		time.Sleep(time.Minute)
-		l.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery, Host: "kvm1"})
-		d := l.world.Truth().Domains[0]
-		l.must(l.openHost(1).UndefineDomain(t.Context(), d.UUID))
-		l.must(l.openHost(2).DefineDomain(t.Context(), d.Definition))
+		f.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery, Host: "kvm1"})
+		d := f.world.Truth().Domains[0]
+		f.must(f.openHost(1).UndefineDomain(t.Context(), d.UUID))
+		f.must(f.openHost(2).DefineDomain(t.Context(), d.Definition))
 		time.Sleep(time.Minute)
-		if len(l.world.Truth().Domains) == 0 {
-			t.Errorf("its only definition was removed\n%s", l.dump())
+		if len(f.world.Truth().Domains) == 0 {
+			t.Errorf("its only definition was removed\n%s", f.dump())
 		}
 	})
 }
@@ -237,21 +235,21 @@ func TestSweepSparesADefinitionThatWasMovedByHand(t *testing.T) {
 // TestUnreachableHost: the host's instances are left alone, and all other work is done.
 func TestUnreachableHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(3)
-		l.apply()
-		l.world.SetCondition("kvm1", sim.Cut)
-		l.wantInstances(6)
-		plan := l.plan()
+		f := newFleet(t, 3, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(3)
+		f.apply()
+		f.world.SetCondition("kvm1", sim.Cut)
+		f.wantInstances(6)
+		plan := f.plan()
 		if len(plan.Warnings) == 0 || plan.Summary.Unseen != 1 {
 			t.Errorf("an unreachable host is no warning: %+v", plan.Warnings)
 		}
-		l.apply()
-		l.checkInvariants()
-		if l.runningTotal() != 6 || l.runningByHost()["kvm1"] != 1 {
-			t.Errorf("guests: %v\n%s", l.runningByHost(), l.dump())
+		f.apply()
+		f.checkInvariants()
+		if f.runningTotal() != 6 || f.runningByHost()["kvm1"] != 1 {
+			t.Errorf("guests: %v\n%s", f.runningByHost(), f.dump())
 		}
 	})
 }
@@ -259,23 +257,23 @@ func TestUnreachableHost(t *testing.T) {
 // TestOneFailureStopsNoOther: independent operations finish, and dependent ones are cancelled with the reason.
 func TestOneFailureStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "SetClaim"})
-		l.startController()
-		defer l.kill()
-		follow := l.c.Follow(t.Context())
-		l.wantInstances(4)
-		l.apply()
-		l.checkInvariants()
+		f := newFleet(t, 2, true)
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "SetClaim"})
+		f.startController()
+		defer f.kill()
+		follow := f.c.Follow(t.Context())
+		f.wantInstances(4)
+		f.apply()
+		f.checkInvariants()
 		phases := map[state.Phase]int{}
-		for _, op := range l.rec.State().Operations.All() {
+		for _, op := range f.rec.State().Operations.All() {
 			phases[op.Phase]++
 			if op.Phase == state.Cancelled && !strings.Contains(op.Error, "failed") {
 				t.Errorf("cancelled without the reason: %q", op.Error)
 			}
 		}
 		if phases[state.Failed] != 1 || phases[state.Cancelled] != 2 || phases[state.Done] != 3 {
-			t.Errorf("phases %v\n%s", phases, l.dump())
+			t.Errorf("phases %v\n%s", phases, f.dump())
 		}
 		ends := map[string]bool{}
 		for len(ends) < 6 {
@@ -289,74 +287,60 @@ func TestOneFailureStopsNoOther(t *testing.T) {
 // TestOtherCluster: a host claimed by another cluster isn't touched, either in planning or in execution.
 func TestOtherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
+		f := newFleet(t, 2, false)
 		other := hypervisor.Claim{Cluster: "3f0e1f4e-0000-4000-8000-000000000001", Fleet: "other", Epoch: 9}
-		if err := l.world.OpenDirect("kvm1").SetClaim(t.Context(), other); err != nil {
+		if err := f.world.OpenDirect("kvm1").SetClaim(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(4)
-		if plan := l.plan(); len(plan.Errors) == 0 {
+		f.startController()
+		defer f.kill()
+		f.wantInstances(4)
+		if plan := f.plan(); len(plan.Errors) == 0 {
 			t.Errorf("a foreign host is no error")
 		}
-		l.apply()
-		if l.runningByHost()["kvm1"] != 0 || l.runningByHost()["kvm2"] != 4 {
-			t.Errorf("guests %v\n%s", l.runningByHost(), l.dump())
+		f.apply()
+		if f.runningByHost()["kvm1"] != 0 || f.runningByHost()["kvm2"] != 4 {
+			t.Errorf("guests %v\n%s", f.runningByHost(), f.dump())
 		}
 		// The same holds for a host that is claimed between planning and execution.
-		if err := l.world.OpenDirect("kvm2").ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
+		if err := f.world.OpenDirect("kvm2").ReleaseClaim(t.Context(), f.rec.State().ClusterID); err != nil {
 			t.Fatal(err)
 		}
-		l.wantInstances(5)
-		l.opts.Trace = nil
-		ids := l.approveThen(func() {
-			if err := l.world.OpenDirect("kvm2").SetClaim(t.Context(), other); err != nil {
+		f.wantInstances(5)
+		f.opts.Trace = nil
+		ids := f.approveThen(func() {
+			if err := f.world.OpenDirect("kvm2").SetClaim(t.Context(), other); err != nil {
 				t.Error(err)
 			}
 		})
-		if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
+		if err := f.c.AwaitOperations(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
-		if l.runningTotal() != 4 {
-			t.Errorf("a guest was started on another cluster's host: %v\n%s", l.runningByHost(), l.dump())
+		if f.runningTotal() != 4 {
+			t.Errorf("a guest was started on another cluster's host: %v\n%s", f.runningByHost(), f.dump())
 		}
 	})
-}
-
-// approveThen approves with the loop halted, does something, and lets the loop go on.
-func (l *lab) approveThen(meanwhile func()) []string {
-	l.t.Helper()
-	l.kill()
-	l.c = reconcile.New(l.rec, l.world, l.opts)
-	ids := l.approve()
-	meanwhile()
-	ctx, cancel := context.WithCancel(l.t.Context())
-	l.stop, l.ran = cancel, make(chan error, 1)
-	c, ran := l.c, l.ran
-	go func() { ran <- c.Run(ctx) }()
-	return ids
 }
 
 // TestForeignDomain: a domain that isn't ours is never touched, though it has the name or UUID.
 func TestForeignDomain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		inst, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		behind := l.world.OpenDirect("kvm1")
+		f := newFleet(t, 1, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		inst, _ := f.rec.State().Instances.Get("instance.vm[0]")
+		behind := f.world.OpenDirect("kvm1")
 		if err := behind.SetStamp(t.Context(), inst.UUID,
 			hypervisor.Stamp{Cluster: "someone-else", Instance: inst.UUID}); err != nil {
 			t.Fatal(err)
 		}
-		l.approveThen(func() {})
-		l.wantInstances(0)
-		l.apply()
-		if l.runningTotal() != 1 {
-			t.Errorf("somebody else's guest was stopped\n%s", l.dump())
+		f.approveThen(func() {})
+		f.wantInstances(0)
+		f.apply()
+		if f.runningTotal() != 1 {
+			t.Errorf("somebody else's guest was stopped\n%s", f.dump())
 		}
 	})
 }
@@ -364,25 +348,25 @@ func TestForeignDomain(t *testing.T) {
 // TestHalt: running operations finish, no others start, and AwaitOperations reports the halt.
 func TestHalt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.opts.Parallelism = 1
+		f := newFleet(t, 3, true)
+		f.opts.Parallelism = 1
 		n := 0
-		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "verify" && when == operation.After {
 				if n++; n == 4 { // three claims, one guest
-					l.c.Halt()
+					f.c.Halt()
 				}
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(5)
-		l.apply()
-		if l.runningTotal() != 1 {
-			t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
+		f.startController()
+		defer f.kill()
+		f.wantInstances(5)
+		f.apply()
+		if f.runningTotal() != 1 {
+			t.Errorf("%d guests run, want 1\n%s", f.runningTotal(), f.dump())
 		}
 		pending := 0
-		for _, op := range l.rec.State().Operations.All() {
+		for _, op := range f.rec.State().Operations.All() {
 			if op.Phase == state.Pending {
 				pending++
 			}
@@ -397,24 +381,24 @@ func TestHalt(t *testing.T) {
 func TestAbort(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, shared)
-			l.startController()
-			l.wantInstances(2)
-			l.apply()
-			before := l.runningByHost()
-			l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate"})
-			l.setMode(1, spec.ModeDrain)
-			ids := l.approve()
+			f := newFleet(t, 2, shared)
+			f.startController()
+			f.wantInstances(2)
+			f.apply()
+			before := f.runningByHost()
+			f.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate"})
+			f.setMode(1, spec.ModeDrain)
+			ids := f.approve()
 			time.Sleep(time.Second)
-			l.c.Abort()
-			if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
+			f.c.Abort()
+			if err := f.c.AwaitOperations(t.Context(), ids); err != nil {
 				t.Fatal(err)
 			}
-			l.checkInvariants()
-			if after := l.runningByHost(); after["kvm1"] != before["kvm1"] || after["kvm2"] != before["kvm2"] {
-				t.Errorf("before %v, after %v\n%s", before, after, l.dump())
+			f.checkInvariants()
+			if after := f.runningByHost(); after["kvm1"] != before["kvm1"] || after["kvm2"] != before["kvm2"] {
+				t.Errorf("before %v, after %v\n%s", before, after, f.dump())
 			}
-			l.kill()
+			f.kill()
 		})
 	}
 }
@@ -422,13 +406,13 @@ func TestAbort(t *testing.T) {
 // TestDoctor checks that the doctor names each problem.
 func TestDoctor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.startController()
-		defer l.kill()
-		l.world.SetCondition("kvm2", sim.Cut)
-		l.world.SetPoolUnmounted("kvm3", "/srv/vms", true)
-		wanted := l.copySpec()
-		checks, err := l.c.Doctor(t.Context(), &wanted)
+		f := newFleet(t, 3, true)
+		f.startController()
+		defer f.kill()
+		f.world.SetCondition("kvm2", sim.Cut)
+		f.world.SetPoolUnmounted("kvm3", "/srv/vms", true)
+		wanted := f.copySpec()
+		checks, err := f.c.Doctor(t.Context(), &wanted)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -453,16 +437,16 @@ func TestDoctor(t *testing.T) {
 // TestDoctorSeesAHostThatWasJustMended: a server's connection still has the error of its last dial.
 func TestDoctorSeesAHostThatWasJustMended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.apply()
-		go l.c.RunFencing(t.Context())
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.apply()
+		go f.c.RunFencing(t.Context())
 		synctest.Wait()
-		mend := l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Err: hypervisor.ErrUnreachable})
+		mend := f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Err: hypervisor.ErrUnreachable})
 		time.AfterFunc(hypervisor.RedialAfter/2, mend)
-		checks, err := l.c.Doctor(t.Context(), nil)
-		if l.must(err); strings.Contains(fmt.Sprint(checks), "reachable failed") {
+		checks, err := f.c.Doctor(t.Context(), nil)
+		if f.must(err); strings.Contains(fmt.Sprint(checks), "reachable failed") {
 			t.Errorf("got %v", checks)
 		}
 	})
@@ -472,30 +456,30 @@ func TestDoctorSeesAHostThatWasJustMended(t *testing.T) {
 // AwaitOperations doesn't wait for it.
 func TestHeldBackIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.spec.Scheduler.MaxIOOps = 1
+		f := newFleet(t, 1, true)
+		f.spec.Scheduler.MaxIOOps = 1
 		hang := true
-		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "start" && when == operation.Before && hang { // Only one worker at a time gets this far.
 				hang = false
-				l.world.SetCondition("kvm1", sim.Hung)
+				f.world.SetCondition("kvm1", sim.Hung)
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(4)
-		l.apply()
-		before := l.rec.State().Index
+		f.startController()
+		defer f.kill()
+		f.wantInstances(4)
+		f.apply()
+		before := f.rec.State().Index
 		time.Sleep(time.Hour)
-		if n := l.rec.State().Index - before; n > 3600 {
+		if n := f.rec.State().Index - before; n > 3600 {
 			t.Errorf("%d entries in an hour of waiting", n)
 		}
-		l.world.SetCondition("kvm1", sim.Up)
+		f.world.SetCondition("kvm1", sim.Up)
 		time.Sleep(time.Minute)
-		l.apply()
-		l.checkPlanEmpty()
-		if l.runningTotal() != 4 {
-			t.Errorf("%d guests run\n%s", l.runningTotal(), l.dump())
+		f.apply()
+		f.checkPlanEmpty()
+		if f.runningTotal() != 4 {
+			t.Errorf("%d guests run\n%s", f.runningTotal(), f.dump())
 		}
 	})
 }

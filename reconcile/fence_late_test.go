@@ -25,38 +25,38 @@ func (r stoppedAfterIntent) Propose(ctx context.Context, c state.Command) (state
 }
 
 func TestAnOldIntentSwitchesNothingOff(t *testing.T) {
-	withFencing(t, func(l *lab) { l.record = stoppedAfterIntent{l.rec} }, func(l *lab) {
-		err := l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1"})
-		if now := l.world.HostTruth("kvm1").Condition; err == nil || now != sim.Up {
-			l.t.Errorf("kvm1 is %q: %v", now, err)
+	withFencing(t, func(f *fleet) { f.record = stoppedAfterIntent{f.rec} }, func(f *fleet) {
+		err := f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1"})
+		if now := f.world.HostTruth("kvm1").Condition; err == nil || now != sim.Up {
+			f.t.Errorf("kvm1 is %q: %v", now, err)
 		}
 	})
 }
 
 // A fenced host is on again for just long enough to be reached by an operation that has been waiting for it.
 func TestNoGuestStartsOnAFencedHost(t *testing.T) {
-	withFencing(t, func(l *lab) {
-		l.setPower(spec.Stopped)
+	withFencing(t, func(f *fleet) {
+		f.setPower(spec.Stopped)
 		flicker := sync.OnceFunc(func() {
-			if err := l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1"}); err != nil {
-				l.t.Error(err)
+			if err := f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1"}); err != nil {
+				f.t.Error(err)
 			}
 			time.Sleep(100 * time.Millisecond)
-			l.world.SetSwitchFault("kvm1", "", sim.SwitchSilent)
-			l.world.SetCondition("kvm1", sim.Up)
-			time.AfterFunc(100*time.Millisecond, func() { l.world.SetCondition("kvm1", sim.Cut) })
+			f.world.SetSwitchFault("kvm1", "", sim.SwitchSilent)
+			f.world.SetCondition("kvm1", sim.Up)
+			time.AfterFunc(100*time.Millisecond, func() { f.world.SetCondition("kvm1", sim.Cut) })
 		})
-		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Action == state.StartUp && op.From == "host.kvm1" && step == "start" && when == operation.Before {
 				flicker()
 			}
 		}
-	}, func(l *lab) {
-		l.setPower(spec.Running)
-		l.approve()
+	}, func(f *fleet) {
+		f.setPower(spec.Running)
+		f.approve()
 		time.Sleep(5 * time.Minute)
-		if l.wantStage(state.HostFenced, ""); l.runningByHost()["kvm1"] > 0 {
-			l.t.Error("a guest runs on the fenced host")
+		if f.wantStage(state.HostFenced, ""); f.runningByHost()["kvm1"] > 0 {
+			f.t.Error("a guest runs on the fenced host")
 		}
 	})
 }

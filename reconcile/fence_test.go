@@ -5,58 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// withFencing runs a test on five hosts with a BMC and a guest each, once the quiet time is over.
-func withFencing(t *testing.T, prepare, test func(*lab)) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 5, true)
-		l.spec.Fencing.Enabled, l.opts.Switches = true, l.world
-		l.opts.Unseal = func(s spec.Secret) (string, error) { return string(s.Sealed), nil }
-		for i := range l.spec.Hosts {
-			l.spec.Hosts[i].Fence = &spec.Fence{Agent: "fence_ipmilan"}
-		}
-		l.wantInstances(5)
-		if prepare != nil {
-			prepare(l)
-		}
-		l.startController()
-		defer l.kill()
-		l.apply()
-		defer l.startDriftController(driftcontrol.Options{})()
-		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error)
-		go func() { ended <- l.c.RunFencing(ctx) }()
-		defer func() { stop(); <-ended }()
-		time.Sleep(3 * time.Minute)
-		test(l)
-		if violations := l.world.Truth().Violations; len(violations) > 0 {
-			t.Errorf("%+v", violations)
-		}
-	})
-}
-
-// wantStage fails unless kvm1 is in a stage, and its last evidence or its reason to wait has a text.
-func (l *lab) wantStage(stage state.FenceStage, text string) {
-	l.t.Helper()
-	f := l.rec.State().HostFencing("host.kvm1")
-	if len(f.Steps) > 0 {
-		f.Waits += f.Steps[len(f.Steps)-1].Evidence
-	}
-	if f.Stage != stage || !strings.Contains(f.Waits, text) {
-		l.t.Fatalf("want %s and %q: %+v\n%s", stage, text, f, l.dump())
-	}
-}
 
 // members is a record whose other voters always give the same answers.
 type members struct {
@@ -66,32 +23,32 @@ type members struct {
 
 func (m members) AskMembers(context.Context, []byte) map[string][]byte { return m.answers }
 
-func answering(beta, gamma string) func(*lab) {
-	return func(l *lab) {
-		l.record = members{l.rec, map[string][]byte{"beta": []byte(beta), "gamma": []byte(gamma)}}
+func answering(beta, gamma string) func(*fleet) {
+	return func(f *fleet) {
+		f.record = members{f.rec, map[string][]byte{"beta": []byte(beta), "gamma": []byte(gamma)}}
 	}
 }
 
-func inCondition(c sim.Condition, hosts ...string) func(*lab) {
-	return func(l *lab) {
+func inCondition(c sim.Condition, hosts ...string) func(*fleet) {
+	return func(f *fleet) {
 		for _, name := range hosts {
-			l.world.SetCondition(name, c)
+			f.world.SetCondition(name, c)
 		}
 	}
 }
 
-func cutWith(fault sim.SwitchFault, plugs ...string) func(*lab) {
-	return func(l *lab) {
+func cutWith(fault sim.SwitchFault, plugs ...string) func(*fleet) {
+	return func(f *fleet) {
 		for _, plug := range plugs {
-			l.world.SetSwitchFault("kvm1", plug, fault)
+			f.world.SetSwitchFault("kvm1", plug, fault)
 		}
-		l.world.SetCondition("kvm1", sim.Cut)
+		f.world.SetCondition("kvm1", sim.Cut)
 	}
 }
 
-func withOutlets(l *lab) {
+func withOutlets(f *fleet) {
 	for _, plug := range []string{"a", "b"} {
-		l.spec.Hosts[0].MoreFences = append(l.spec.Hosts[0].MoreFences, spec.Fence{
+		f.spec.Hosts[0].MoreFences = append(f.spec.Hosts[0].MoreFences, spec.Fence{
 			Agent: "fence_apc", Level: 2, Options: map[string]spec.Secret{"plug": {HMAC: []byte(plug), Sealed: []byte(plug)}},
 		})
 	}
@@ -100,10 +57,10 @@ func withOutlets(l *lab) {
 //tier:race all
 func TestWhenASilentHostIsFenced(t *testing.T) {
 	cut, down := inCondition(sim.Cut, "kvm1"), inCondition(sim.Down, "kvm1")
-	local := func(l *lab) { l.spec.Pools[0].Shared = false }
-	leases := func(l *lab) { l.spec.Fencing.Leases = "/srv/leases" }
+	local := func(f *fleet) { f.spec.Pools[0].Shared = false }
+	leases := func(f *fleet) { f.spec.Fencing.Leases = "/srv/leases" }
 	for name, c := range map[string]struct {
-		prepare, fault func(*lab)
+		prepare, fault func(*fleet)
 		stage          state.FenceStage
 		text           string
 		running        int
@@ -113,9 +70,9 @@ func TestWhenASilentHostIsFenced(t *testing.T) {
 		"two of five":   {nil, inCondition(sim.Down, "kvm1", "kvm2"), state.HostFenced, "", 5},
 		"three of five": {nil, inCondition(sim.Cut, "kvm1", "kvm2", "kvm3"), state.HostSuspect, "storm brake", 5},
 		"libvirt hangs": {nil, inCondition(sim.Hung, "kvm1"), state.HostSuspect, "its address answers", 5},
-		"not enabled":   {func(l *lab) { l.spec.Fencing.Enabled = false }, cut, state.HostUp, "", 5},
-		"quiet time":    {func(l *lab) { l.spec.Fencing.QuietTime = time.Hour }, cut, state.HostSuspect, "new leader", 5},
-		"no device":     {func(l *lab) { l.spec.Hosts[0].Fence = nil }, down, state.HostSuspect, "no fence block", 4},
+		"not enabled":   {func(f *fleet) { f.spec.Fencing.Enabled = false }, cut, state.HostUp, "", 5},
+		"quiet time":    {func(f *fleet) { f.spec.Fencing.QuietTime = time.Hour }, cut, state.HostSuspect, "new leader", 5},
+		"no device":     {func(f *fleet) { f.spec.Hosts[0].Fence = nil }, down, state.HostSuspect, "no fence block", 4},
 
 		"a member hears it": {answering(`{"silent":true}`, `{"speaker":"libvirt"}`), cut, state.HostSuspect, "gamma", 5},
 		"no majority":       {answering(`{"doubt":"no DNS"}`, ""), cut, state.HostSuspect, "no majority", 5},
@@ -125,36 +82,36 @@ func TestWhenASilentHostIsFenced(t *testing.T) {
 		"stuck switch":  {nil, cutWith(sim.SwitchStuck, ""), state.HostFencing, "power is on", 5},
 		"second level":  {withOutlets, cutWith(sim.SwitchSilent, ""), state.HostFenced, "fence_apc #3 reports", 5},
 		"one supply":    {withOutlets, cutWith(sim.SwitchStuck, "", "b"), state.HostFencing, "#3", 5},
-		"known liar": {nil, func(l *lab) {
-			l.world.SetSwitchFault("kvm1", "", sim.SwitchLies)
+		"known liar": {nil, func(f *fleet) {
+			f.world.SetSwitchFault("kvm1", "", sim.SwitchLies)
 			time.Sleep(time.Hour)
-			cut(l)
+			cut(f)
 		}, state.HostSuspect, "reports off while", 5},
 
 		"nothing to gain": {local, cut, state.HostSuspect, "no running guest could come back", 5},
 		"nothing to lose": {local, down, state.HostFenced, "not evacuated: instance.vm", 4},
 		"lease renewed":   {leases, cut, state.HostSuspect, "lease is still being renewed", 5},
-		"BMC dies too": {leases, func(l *lab) {
-			l.world.SetSwitchFault("kvm1", "", sim.SwitchDies)
-			down(l)
+		"BMC dies too": {leases, func(f *fleet) {
+			f.world.SetSwitchFault("kvm1", "", sim.SwitchDies)
+			down(f)
 		}, state.HostFenced, "lease: ", 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withFencing(t, c.prepare, func(l *lab) {
-				c.fault(l)
+			withFencing(t, c.prepare, func(f *fleet) {
+				c.fault(f)
 				time.Sleep(45 * time.Second)
-				l.wantStage(state.HostUp, "")
+				f.wantStage(state.HostUp, "")
 				time.Sleep(5 * time.Minute)
-				l.wantStage(c.stage, c.text)
-				if on := l.runningByHost(); l.runningTotal() != c.running || c.stage == state.HostFenced && on["kvm1"] > 0 {
-					l.t.Errorf("guests run on %v\n%s", on, l.dump())
+				f.wantStage(c.stage, c.text)
+				if on := f.runningByHost(); f.runningTotal() != c.running || c.stage == state.HostFenced && on["kvm1"] > 0 {
+					f.t.Errorf("guests run on %v\n%s", on, f.dump())
 				}
-				stayed := len(l.rec.State().Residents("host.kvm1"))
-				inCondition(sim.Up, "kvm1", "kvm2", "kvm3")(l)
+				stayed := len(f.rec.State().Residents("host.kvm1"))
+				inCondition(sim.Up, "kvm1", "kvm2", "kvm3")(f)
 				time.Sleep(5 * time.Minute)
-				l.wantStage(state.HostUp, "")
-				if l.checkPlanEmpty(); l.runningByHost()["kvm1"] != stayed || l.runningTotal() != 5 {
-					l.t.Errorf("after its return, guests run on %v", l.runningByHost())
+				f.wantStage(state.HostUp, "")
+				if f.checkPlanEmpty(); f.runningByHost()["kvm1"] != stayed || f.runningTotal() != 5 {
+					f.t.Errorf("after its return, guests run on %v", f.runningByHost())
 				}
 			})
 		})
@@ -162,17 +119,17 @@ func TestWhenASilentHostIsFenced(t *testing.T) {
 }
 
 func TestTheLastHostToComeBackFromAnOutageIsNotFenced(t *testing.T) {
-	withFencing(t, nil, func(l *lab) {
+	withFencing(t, nil, func(f *fleet) {
 		all := []string{"kvm1", "kvm2", "kvm3", "kvm4", "kvm5"}
-		inCondition(sim.Cut, all...)(l)
+		inCondition(sim.Cut, all...)(f)
 		time.Sleep(10 * time.Minute)
 		for _, name := range slices.Backward(all) {
-			l.wantStage(state.HostSuspect, "storm brake")
-			l.world.SetCondition(name, sim.Up)
+			f.wantStage(state.HostSuspect, "storm brake")
+			f.world.SetCondition(name, sim.Up)
 			time.Sleep(20 * time.Second)
 		}
 		time.Sleep(time.Minute)
-		l.wantStage(state.HostUp, "")
+		f.wantStage(state.HostUp, "")
 	})
 }
 
@@ -184,87 +141,87 @@ func (s slowSwitches) SetSwitch(ctx context.Context, sw hypervisor.Switch, on bo
 }
 
 func TestAnOutletThatIsRemovedDuringAnAttemptStaysOn(t *testing.T) {
-	prepare := func(l *lab) {
-		withOutlets(l)
-		l.opts.Switches = slowSwitches{l.world}
+	prepare := func(f *fleet) {
+		withOutlets(f)
+		f.opts.Switches = slowSwitches{f.world}
 	}
-	withFencing(t, prepare, func(l *lab) {
-		cutWith(sim.SwitchSilent, "")(l)
+	withFencing(t, prepare, func(f *fleet) {
+		cutWith(sim.SwitchSilent, "")(f)
 		time.Sleep(70 * time.Second)
-		l.spec.Hosts = slices.Clone(l.spec.Hosts)
-		l.spec.Hosts[0].MoreFences = nil
-		l.wantStage(state.HostFencing, "trying fence_ipmilan")
-		l.apply()
+		f.spec.Hosts = slices.Clone(f.spec.Hosts)
+		f.spec.Hosts[0].MoreFences = nil
+		f.wantStage(state.HostFencing, "trying fence_ipmilan")
+		f.apply()
 		time.Sleep(5 * time.Minute)
-		l.wantStage(state.HostFencing, "fence_ipmilan")
+		f.wantStage(state.HostFencing, "fence_ipmilan")
 	})
 }
 
 func TestFencingOnRequest(t *testing.T) {
-	withFencing(t, func(l *lab) { l.spec.Fencing.Enabled = false }, func(l *lab) {
+	withFencing(t, func(f *fleet) { f.spec.Fencing.Enabled = false }, func(f *fleet) {
 		ask := func(do func(context.Context, planner.FenceRequest) error, r planner.FenceRequest, refusal string) {
-			l.t.Helper()
+			f.t.Helper()
 			r.Host, r.By = "host.kvm1", "ann"
-			if err := do(l.t.Context(), r); (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
-				l.t.Fatalf("%+v: %v, want %q", r, err, refusal)
+			if err := do(f.t.Context(), r); (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+				f.t.Fatalf("%+v: %v, want %q", r, err, refusal)
 			}
 			time.Sleep(2 * time.Minute)
 		}
-		ask(l.c.Fence, planner.FenceRequest{ByHand: true}, "is not off")
-		ask(l.c.Fence, planner.FenceRequest{IfSilent: true}, "is not off")
-		l.world.SetSwitchFault("kvm1", "", sim.SwitchLies)
-		ask(l.c.Fence, planner.FenceRequest{}, "is off, but its libvirt answers")
-		l.wantStage(state.HostUp, "")
-		l.world.SetSwitchFault("kvm1", "", sim.SwitchWorks)
-		ask(l.c.Fence, planner.FenceRequest{}, "")
-		if l.wantStage(state.HostFenced, "power is off"); l.runningTotal() != 4 {
-			l.t.Error("it was evacuated unasked")
+		ask(f.c.Fence, planner.FenceRequest{ByHand: true}, "is not off")
+		ask(f.c.Fence, planner.FenceRequest{IfSilent: true}, "is not off")
+		f.world.SetSwitchFault("kvm1", "", sim.SwitchLies)
+		ask(f.c.Fence, planner.FenceRequest{}, "is off, but its libvirt answers")
+		f.wantStage(state.HostUp, "")
+		f.world.SetSwitchFault("kvm1", "", sim.SwitchWorks)
+		ask(f.c.Fence, planner.FenceRequest{}, "")
+		if f.wantStage(state.HostFenced, "power is off"); f.runningTotal() != 4 {
+			f.t.Error("it was evacuated unasked")
 		}
-		l.apply()
-		ask(l.c.Unfence, planner.FenceRequest{}, "")
-		l.wantStage(state.HostUp, "")
-		l.checkConverged()
-		l.world.SetCondition("kvm1", sim.Down)
-		ask(l.c.Fence, planner.FenceRequest{ByHand: true}, "")
-		l.wantStage(state.HostFenced, "ann states")
+		f.apply()
+		ask(f.c.Unfence, planner.FenceRequest{}, "")
+		f.wantStage(state.HostUp, "")
+		f.checkConverged()
+		f.world.SetCondition("kvm1", sim.Down)
+		ask(f.c.Fence, planner.FenceRequest{ByHand: true}, "")
+		f.wantStage(state.HostFenced, "ann states")
 	})
 }
 
 func TestAFailedDrainDoesNotDelayTheEvacuation(t *testing.T) {
-	withFencing(t, func(l *lab) { l.killHostAt(state.Migrate, "migrate") }, func(l *lab) {
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+	withFencing(t, func(f *fleet) { f.killHostAt(state.Migrate, "migrate") }, func(f *fleet) {
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 		time.Sleep(spec.DefaultPatience + 30*time.Second)
-		if l.wantStage(state.HostFenced, ""); l.runningTotal() != 5 {
-			l.t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
+		if f.wantStage(state.HostFenced, ""); f.runningTotal() != 5 {
+			f.t.Errorf("guests run on %v\n%s", f.runningByHost(), f.dump())
 		}
 	})
 }
 
 // A host that reboots between two questions has a new lease, although it was never missed.
 func TestLeaseIsCheckedAfterAQuickReboot(t *testing.T) {
-	withFencing(t, func(l *lab) { l.spec.Fencing.Leases, l.spec.Hosts[0].Fence = "/srv/leases", nil }, func(l *lab) {
-		l.world.SetCondition("kvm1", sim.Down)
-		l.world.SetCondition("kvm1", sim.Up)
+	withFencing(t, func(f *fleet) { f.spec.Fencing.Leases, f.spec.Hosts[0].Fence = "/srv/leases", nil }, func(f *fleet) {
+		f.world.SetCondition("kvm1", sim.Down)
+		f.world.SetCondition("kvm1", sim.Up)
 		time.Sleep(5 * time.Minute)
-		l.world.SetCondition("kvm1", sim.Down)
+		f.world.SetCondition("kvm1", sim.Down)
 		time.Sleep(5 * time.Minute)
-		l.wantStage(state.HostFenced, "lease")
+		f.wantStage(state.HostFenced, "lease")
 	})
 }
 
 // The host comes back without its watchdog, and is cut off before its lease is checked again.
 func TestAnOldLeaseProvesNothingAboutAReturnedHost(t *testing.T) {
-	withFencing(t, func(l *lab) { l.spec.Fencing.Leases, l.spec.Hosts[0].Fence = "/srv/leases", nil }, func(l *lab) {
-		l.world.SetCondition("kvm1", sim.Down)
+	withFencing(t, func(f *fleet) { f.spec.Fencing.Leases, f.spec.Hosts[0].Fence = "/srv/leases", nil }, func(f *fleet) {
+		f.world.SetCondition("kvm1", sim.Down)
 		time.Sleep(5 * time.Minute)
-		l.wantStage(state.HostFenced, "lease")
-		l.world.SetWatchdog("kvm1", false)
-		l.world.SetCondition("kvm1", sim.Hung)
+		f.wantStage(state.HostFenced, "lease")
+		f.world.SetWatchdog("kvm1", false)
+		f.world.SetCondition("kvm1", sim.Hung)
 		time.Sleep(time.Minute)
-		l.wantStage(state.HostReturning, "")
-		l.world.SetCondition("kvm1", sim.Cut)
+		f.wantStage(state.HostReturning, "")
+		f.world.SetCondition("kvm1", sim.Cut)
 		time.Sleep(20 * time.Minute)
-		l.wantStage(state.HostSuspect, "no server has checked it")
+		f.wantStage(state.HostSuspect, "no server has checked it")
 	})
 }

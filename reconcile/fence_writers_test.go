@@ -16,20 +16,20 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// inPoolLab runs a test with one guest and its volume on kvm1.
-func inPoolLab(t *testing.T, kind string, prepare, test func(*poolLab)) {
+// inPoolFleet runs a test with one guest and its volume on kvm1.
+func inPoolFleet(t *testing.T, kind string, prepare, test func(*poolFleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "none", []string{kind})
+		f := newPoolFleet(t, "none", []string{kind})
 		if prepare != nil {
-			prepare(l)
+			prepare(f)
 		}
-		l.startController()
-		defer l.kill()
-		l.settle("create")
-		l.spec.Instances[0].Host = ""
-		l.apply()
-		test(l)
-		for _, v := range l.world.Truth().Violations {
+		f.startController()
+		defer f.kill()
+		f.settle("create")
+		f.spec.Instances[0].Host = ""
+		f.apply()
+		test(f)
+		for _, v := range f.world.Truth().Violations {
 			if v.Kind == sim.SecondWriter {
 				t.Errorf("%+v", v)
 			}
@@ -37,105 +37,97 @@ func inPoolLab(t *testing.T, kind string, prepare, test func(*poolLab)) {
 	})
 }
 
-func (l *lab) cutFirstHost() {
-	l.world.SetCondition("kvm1", sim.Cut)
-	l.world.SetCephCut("kvm1", true)
-	l.setMode(1, spec.ModeFenced)
-}
-
-func (l *lab) isFirstBlocklisted() bool { return len(l.rec.State().Blocklisted("host.kvm1")) > 0 }
-
 func TestACutOffHostStaysOutOfCephUntilItIsClean(t *testing.T) {
-	inPoolLab(t, "rbd", nil, func(l *poolLab) {
-		l.cutFirstHost()
-		l.apply()
-		l.data = l.writeAll(7)
-		l.world.SetCondition("kvm1", sim.Up)
-		l.world.SetCephCut("kvm1", false)
-		l.setMode(1, spec.ModeActive)
-		if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said,
+	inPoolFleet(t, "rbd", nil, func(f *poolFleet) {
+		f.cutFirstHost()
+		f.apply()
+		f.data = f.writeAll(7)
+		f.world.SetCondition("kvm1", sim.Up)
+		f.world.SetCephCut("kvm1", false)
+		f.setMode(1, spec.ModeActive)
+		if said := fmt.Sprint(f.plan().Warnings); !strings.Contains(said,
 			"novaplan has put the host on Ceph's blocklist") {
-			l.t.Errorf("the plan blames something else: %s", said)
+			f.t.Errorf("the plan blames something else: %s", said)
 		}
-		l.tryToApply(time.Minute)
-		if err := l.c.Housekeeping(l.t.Context()); !l.isFirstBlocklisted() || l.only().Host == "host.kvm1" {
-			l.t.Fatalf("%v\n%s", err, l.dump())
+		f.tryToApply(time.Minute)
+		if err := f.c.Housekeeping(f.t.Context()); !f.isFirstBlocklisted() || f.only().Host == "host.kvm1" {
+			f.t.Fatalf("%v\n%s", err, f.dump())
 		}
-		l.must(l.world.OpenDirect("kvm1").DestroyDomain(l.t.Context(), l.only().UUID))
-		l.takeover() // It was frozen.
-		l.apply()
-		l.must(l.c.Housekeeping(l.t.Context()))
-		l.spec.Instances[0].Host = "host.kvm1"
-		l.apply()
-		if l.checkSees("back home", l.data); l.isFirstBlocklisted() || l.only().Host != "host.kvm1" {
-			l.t.Error(l.dump())
+		f.must(f.world.OpenDirect("kvm1").DestroyDomain(f.t.Context(), f.only().UUID))
+		f.takeover() // It was frozen.
+		f.apply()
+		f.must(f.c.Housekeeping(f.t.Context()))
+		f.spec.Instances[0].Host = "host.kvm1"
+		f.apply()
+		if f.checkSees("back home", f.data); f.isFirstBlocklisted() || f.only().Host != "host.kvm1" {
+			f.t.Error(f.dump())
 		}
 	})
 }
 
 func TestAnUndoneEvacuationLetsNoOldQEMUIntoCeph(t *testing.T) {
-	inPoolLab(t, "rbd", nil, func(l *poolLab) {
-		l.cutFirstHost()
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrRefused, Method: "StartDomain"})
-		l.tryToApply(10 * time.Minute)
-		l.world.ClearFaults("")
-		l.world.SetCondition("kvm1", sim.Up)
-		l.world.SetCephCut("kvm1", false)
-		l.setMode(1, spec.ModeActive)
-		l.tryToApply(time.Minute)
-		err := l.c.Housekeeping(l.t.Context())
-		if !l.world.HostTruth("kvm1").Blocked || l.only().Host != "host.kvm1" ||
+	inPoolFleet(t, "rbd", nil, func(f *poolFleet) {
+		f.cutFirstHost()
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrRefused, Method: "StartDomain"})
+		f.tryToApply(10 * time.Minute)
+		f.world.ClearFaults("")
+		f.world.SetCondition("kvm1", sim.Up)
+		f.world.SetCephCut("kvm1", false)
+		f.setMode(1, spec.ModeActive)
+		f.tryToApply(time.Minute)
+		err := f.c.Housekeeping(f.t.Context())
+		if !f.world.HostTruth("kvm1").Blocked || f.only().Host != "host.kvm1" ||
 			!strings.Contains(fmt.Sprint(err), "`novaplan resolve") {
-			l.t.Fatalf("%v\n%s", err, l.dump())
+			f.t.Fatalf("%v\n%s", err, f.dump())
 		}
-		l.resolve(l.only().Address, "kvm1")
-		l.must(l.c.Housekeeping(l.t.Context()))
-		l.apply()
-		if l.checkSees("restarted", l.data); l.isFirstBlocklisted() || l.runningTotal() != 1 {
-			l.t.Error(l.dump())
+		f.resolve(f.only().Address, "kvm1")
+		f.must(f.c.Housekeeping(f.t.Context()))
+		f.apply()
+		if f.checkSees("restarted", f.data); f.isFirstBlocklisted() || f.runningTotal() != 1 {
+			f.t.Error(f.dump())
 		}
 	})
 }
 
 func TestSavedMemoryKeepsAHostOutOfCeph(t *testing.T) {
-	inPoolLab(t, "rbd", nil, func(l *poolLab) {
-		l.setPower(spec.Suspended)
-		l.apply()
-		client := l.rec.State().CephClientOf("host.kvm1", "rbd:vms")
+	inPoolFleet(t, "rbd", nil, func(f *poolFleet) {
+		f.setPower(spec.Suspended)
+		f.apply()
+		client := f.rec.State().CephClientOf("host.kvm1", "rbd:vms")
 		client.Blocked = true
-		l.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{Host: "host.kvm1", Client: client}})
-		err := l.c.Housekeeping(l.t.Context())
-		if !l.isFirstBlocklisted() || !strings.Contains(fmt.Sprint(err), "`novaplan resolve") {
-			l.t.Errorf("%v\n%s", err, l.dump())
+		f.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{Host: "host.kvm1", Client: client}})
+		err := f.c.Housekeeping(f.t.Context())
+		if !f.isFirstBlocklisted() || !strings.Contains(fmt.Sprint(err), "`novaplan resolve") {
+			f.t.Errorf("%v\n%s", err, f.dump())
 		}
-		l.resolve(l.only().Address, "kvm1")
-		l.setPower(spec.Running)
-		l.apply()
-		if l.checkSees("restarted", l.data); l.isFirstBlocklisted() {
-			l.t.Error(l.dump())
+		f.resolve(f.only().Address, "kvm1")
+		f.setPower(spec.Running)
+		f.apply()
+		if f.checkSees("restarted", f.data); f.isFirstBlocklisted() {
+			f.t.Error(f.dump())
 		}
 	})
 }
 
 func TestAReplacementLetsNoCutOffHostIntoCeph(t *testing.T) {
-	inPoolLab(t, "rbd", nil, func(l *poolLab) {
-		l.cutFirstHost()
-		l.apply()
-		l.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{Host: "host.kvm3", Client: state.CephClient{
-			Pool: "rbd:vms", URI: l.spec.Hosts[2].URI, Machine: "the one before", Blocked: true,
-			Addresses: l.rec.State().CephClientOf("host.kvm1", "rbd:vms").Addresses,
+	inPoolFleet(t, "rbd", nil, func(f *poolFleet) {
+		f.cutFirstHost()
+		f.apply()
+		f.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{Host: "host.kvm3", Client: state.CephClient{
+			Pool: "rbd:vms", URI: f.spec.Hosts[2].URI, Machine: "the one before", Blocked: true,
+			Addresses: f.rec.State().CephClientOf("host.kvm1", "rbd:vms").Addresses,
 		}}})
-		if err := l.c.Housekeeping(l.t.Context()); len(l.rec.State().Blocklisted("host.kvm3")) > 0 {
-			l.t.Errorf("the new machine counts as blocklisted: %v", err)
+		if err := f.c.Housekeeping(f.t.Context()); len(f.rec.State().Blocklisted("host.kvm3")) > 0 {
+			f.t.Errorf("the new machine counts as blocklisted: %v", err)
 		}
 		var said string
-		for e := range l.rec.State().EventsAfter(0) {
+		for e := range f.rec.State().EventsAfter(0) {
 			said += e.Message + "\n"
 		}
 		if strings.Contains(said, "no longer blocklisted") || !strings.Contains(said, "ceph osd blocklist rm") {
-			l.t.Error(said)
+			f.t.Error(said)
 		}
-		l.world.SetCephCut("kvm1", false) // It would be a second writer now.
+		f.world.SetCephCut("kvm1", false) // It would be a second writer now.
 	})
 }
 
@@ -156,32 +148,32 @@ func (c oddCeph) Block(context.Context, hypervisor.CephLogin, string) error { re
 func (c oddCeph) CheckAccess(context.Context, hypervisor.CephLogin) error   { return c.refusal }
 
 func TestWithoutABlocklistOnlyPowerFreesADiskInCeph(t *testing.T) {
-	for why, prepare := range map[string]func(*poolLab){
-		"has seen from which address": func(l *poolLab) { l.opts.Blocklist = nil },
-		"has a client at 192.0.2.9":   func(l *poolLab) { l.opts.Blocklist = oddCeph{l.world, []string{"192.0.2.9"}, nil} },
-		"can't be blocklisted":        func(l *poolLab) { l.opts.Blocklist = oddCeph{l.world, nil, hypervisor.ErrRefused} },
+	for why, prepare := range map[string]func(*poolFleet){
+		"has seen from which address": func(f *poolFleet) { f.opts.Blocklist = nil },
+		"has a client at 192.0.2.9":   func(f *poolFleet) { f.opts.Blocklist = oddCeph{f.world, []string{"192.0.2.9"}, nil} },
+		"can't be blocklisted":        func(f *poolFleet) { f.opts.Blocklist = oddCeph{f.world, nil, hypervisor.ErrRefused} },
 		"Ceph sees kvm2":              nil,
 	} {
-		inPoolLab(t, "rbd", prepare, func(l *poolLab) {
+		inPoolFleet(t, "rbd", prepare, func(f *poolFleet) {
 			if prepare == nil { // The two are behind one NAT.
-				l.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{
-					Host: "host.kvm2", Client: l.rec.State().CephClientOf("host.kvm1", "rbd:vms"),
+				f.mustCommit(state.Command{NoteCephClient: &state.NoteCephClient{
+					Host: "host.kvm2", Client: f.rec.State().CephClientOf("host.kvm1", "rbd:vms"),
 				}})
 			}
-			l.cutFirstHost()
-			l.tryToApply(10 * time.Minute)
-			said := fmt.Sprint(l.plan().Warnings) + l.dump()
-			if l.only().Host != "host.kvm1" || !strings.Contains(said, why) || !strings.Contains(said, "-by-hand kvm1") {
-				l.t.Fatalf("want %q: %s", why, said)
+			f.cutFirstHost()
+			f.tryToApply(10 * time.Minute)
+			said := fmt.Sprint(f.plan().Warnings) + f.dump()
+			if f.only().Host != "host.kvm1" || !strings.Contains(said, why) || !strings.Contains(said, "-by-hand kvm1") {
+				f.t.Fatalf("want %q: %s", why, said)
 			}
-			if l.isFirstBlocklisted() {
-				l.t.Errorf("%s: it counts as blocklisted, so its guest would have to end", why)
+			if f.isFirstBlocklisted() {
+				f.t.Errorf("%s: it counts as blocklisted, so its guest would have to end", why)
 			}
-			l.world.SetCondition("kvm1", sim.Down)
-			l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
-			l.apply()
-			if l.checkSees("evacuated", l.data); l.only().Host == "host.kvm1" {
-				l.t.Error(l.dump())
+			f.world.SetCondition("kvm1", sim.Down)
+			f.must(f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+			f.apply()
+			if f.checkSees("evacuated", f.data); f.only().Host == "host.kvm1" {
+				f.t.Error(f.dump())
 			}
 		})
 	}
@@ -203,50 +195,50 @@ func (c slowCeph) CheckAccess(ctx context.Context, as hypervisor.CephLogin) erro
 }
 
 func TestAHostThatIsOffIsBlocklistedInASlowCeph(t *testing.T) {
-	inPoolLab(t, "rbd", func(l *poolLab) { l.opts.Blocklist = slowCeph{l.world, 20 * time.Second} }, func(l *poolLab) {
-		l.world.SetCondition("kvm1", sim.Down)
-		l.setMode(1, spec.ModeFenced)
-		l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
-		l.apply()
-		if l.only().Host == "host.kvm1" || !l.isFirstBlocklisted() {
-			l.t.Errorf("not evacuated, or not blocklisted\n%s", l.dump())
+	inPoolFleet(t, "rbd", func(f *poolFleet) { f.opts.Blocklist = slowCeph{f.world, 20 * time.Second} }, func(f *poolFleet) {
+		f.world.SetCondition("kvm1", sim.Down)
+		f.setMode(1, spec.ModeFenced)
+		f.must(f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+		f.apply()
+		if f.only().Host == "host.kvm1" || !f.isFirstBlocklisted() {
+			f.t.Errorf("not evacuated, or not blocklisted\n%s", f.dump())
 		}
 	})
 }
 
 func TestAnExpiredLeaseFreesNoDiskInCeph(t *testing.T) {
-	withFencing(t, func(l *lab) {
+	withFencing(t, func(f *fleet) {
 		p := typedPools["rbd"]
 		p.Address, p.Name = "pool.vms", "vms"
-		l.spec.Pools[0], l.spec.Fencing.Leases, l.spec.Hosts[0].Fence = p, "/srv/leases", nil
-	}, func(l *lab) {
-		l.world.SetCondition("kvm1", sim.Down)
+		f.spec.Pools[0], f.spec.Fencing.Leases, f.spec.Hosts[0].Fence = p, "/srv/leases", nil
+	}, func(f *fleet) {
+		f.world.SetCondition("kvm1", sim.Down)
 		time.Sleep(15 * time.Minute)
-		l.wantStage(state.HostFenced, "not evacuated")
-		l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
-		if time.Sleep(time.Minute); l.runningTotal() != 5 {
-			l.t.Error(l.dump())
+		f.wantStage(state.HostFenced, "not evacuated")
+		f.must(f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+		if time.Sleep(time.Minute); f.runningTotal() != 5 {
+			f.t.Error(f.dump())
 		}
 	})
 }
 
 // The destination may have taken the guest over unseen.
 func TestAMigrationWaitsForThePowerOfADestinationThatCephNeverSaw(t *testing.T) {
-	inPoolLab(t, "rbd", nil, func(l *poolLab) {
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnknown, Method: "Migrate"})
-		l.kill()
-		l.startWithHook("migrate", operation.Before, func() { l.world.SetCondition("kvm2", sim.Cut) })
-		l.spec.Instances[0].Host = "host.kvm2"
-		l.tryToApply(10 * time.Minute)
-		l.spec.Instances[0].Host = ""
-		l.setMode(2, spec.ModeFenced)
-		l.tryToApply(10 * time.Minute)
-		if time.Sleep(10 * time.Minute); l.lastOperation(state.Migrate).Phase.Final() {
-			l.t.Fatal(l.dump())
+	inPoolFleet(t, "rbd", nil, func(f *poolFleet) {
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnknown, Method: "Migrate"})
+		f.kill()
+		f.startWithHook("migrate", operation.Before, func() { f.world.SetCondition("kvm2", sim.Cut) })
+		f.spec.Instances[0].Host = "host.kvm2"
+		f.tryToApply(10 * time.Minute)
+		f.spec.Instances[0].Host = ""
+		f.setMode(2, spec.ModeFenced)
+		f.tryToApply(10 * time.Minute)
+		if time.Sleep(10 * time.Minute); f.lastOperation(state.Migrate).Phase.Final() {
+			f.t.Fatal(f.dump())
 		}
-		l.must(l.c.Fence(l.t.Context(), planner.FenceRequest{Host: "host.kvm2", ByHand: true}))
-		if time.Sleep(10 * time.Minute); !l.lastOperation(state.Migrate).Phase.Final() {
-			l.t.Error(l.dump())
+		f.must(f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm2", ByHand: true}))
+		if time.Sleep(10 * time.Minute); !f.lastOperation(state.Migrate).Phase.Final() {
+			f.t.Error(f.dump())
 		}
 	})
 }
@@ -254,76 +246,76 @@ func TestAMigrationWaitsForThePowerOfADestinationThatCephNeverSaw(t *testing.T) 
 func TestAVolumeWithoutALockGetsNoSecondWriter(t *testing.T) {
 	for _, kind := range []string{"rbd", "lvm"} {
 		for action, power := range map[state.Action]spec.Power{state.Attach: spec.Running, state.StartUp: spec.Stopped} {
-			inPoolLab(t, kind, nil, func(l *poolLab) {
+			inPoolFleet(t, kind, nil, func(f *poolFleet) {
 				other := stranger(1)
-				other.Disks = []hypervisor.Disk{{Path: l.only().AttachedVolumes()[0].Path, Format: "raw"}}
-				if l.setPower(power); action == state.Attach {
-					l.spec.Instances[0].Attach = nil
+				other.Disks = []hypervisor.Disk{{Path: f.only().AttachedVolumes()[0].Path, Format: "raw"}}
+				if f.setPower(power); action == state.Attach {
+					f.spec.Instances[0].Attach = nil
 				}
-				l.apply()
-				h := l.world.OpenDirect(map[string]string{"rbd": "kvm2", "lvm": "kvm1"}[kind])
-				l.must(h.DefineDomain(l.t.Context(), other))
-				l.must(h.StartDomain(l.t.Context(), other.UUID))
-				l.volumes(3, 0)
-				l.setPower(spec.Running)
-				l.tryToApply(time.Minute)
-				l.checkFailedWith(action, "domain old1 on kvm")
+				f.apply()
+				h := f.world.OpenDirect(map[string]string{"rbd": "kvm2", "lvm": "kvm1"}[kind])
+				f.must(h.DefineDomain(f.t.Context(), other))
+				f.must(h.StartDomain(f.t.Context(), other.UUID))
+				f.volumes(3, 0)
+				f.setPower(spec.Running)
+				f.tryToApply(time.Minute)
+				f.checkFailedWith(action, "domain old1 on kvm")
 			})
 		}
 	}
 }
 
 func TestAWriterThatCannotBeReadStillCounts(t *testing.T) {
-	inPoolLab(t, "rbd", nil, func(l *poolLab) {
+	inPoolFleet(t, "rbd", nil, func(f *poolFleet) {
 		other := stranger(1)
-		other.Disks = []hypervisor.Disk{{Path: l.only().AttachedVolumes()[0].Path, Format: "raw"}}
-		l.setPower(spec.Stopped)
-		l.apply()
-		h := l.world.OpenDirect("kvm2")
-		l.must(h.DefineDomain(l.t.Context(), other))
-		l.must(h.StartDomain(l.t.Context(), other.UUID))
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "GetDomain"})
-		l.setPower(spec.Running)
-		l.tryToApply(time.Minute)
-		l.checkFailedWith(state.StartUp, "can't be read now")
-		l.must(h.DestroyDomain(l.t.Context(), other.UUID))
-		l.apply()
+		other.Disks = []hypervisor.Disk{{Path: f.only().AttachedVolumes()[0].Path, Format: "raw"}}
+		f.setPower(spec.Stopped)
+		f.apply()
+		h := f.world.OpenDirect("kvm2")
+		f.must(h.DefineDomain(f.t.Context(), other))
+		f.must(h.StartDomain(f.t.Context(), other.UUID))
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "GetDomain"})
+		f.setPower(spec.Running)
+		f.tryToApply(time.Minute)
+		f.checkFailedWith(state.StartUp, "can't be read now")
+		f.must(h.DestroyDomain(f.t.Context(), other.UUID))
+		f.apply()
 	})
 }
 
 func TestAManagerThatHasLeftBlocksItsGroupUntilItIsOff(t *testing.T) {
 	for _, isGone := range []bool{true, false} {
-		inPoolLab(t, "san", nil, func(l *poolLab) {
+		inPoolFleet(t, "san", nil, func(f *poolFleet) {
 			const group, left = "/dev/san", "host.kvm3"
-			h := l.world.OpenDirect("kvm3")
-			info, err := h.HostInfo(l.t.Context())
-			l.must(err)
-			boot, err := h.(hypervisor.BootIdentifier).BootID(l.t.Context())
-			l.must(err)
-			l.mustCommit(state.Command{ChangePool: &state.ChangePool{
-				Path: group, Turn: l.rec.State().ManagerOf(group).Turn, Epoch: l.rec.Term(),
+			h := f.world.OpenDirect("kvm3")
+			info, err := h.HostInfo(f.t.Context())
+			f.must(err)
+			boot, err := h.(hypervisor.BootIdentifier).BootID(f.t.Context())
+			f.must(err)
+			f.mustCommit(state.Command{ChangePool: &state.ChangePool{
+				Path: group, Turn: f.rec.State().ManagerOf(group).Turn, Epoch: f.rec.Term(),
 				Next: &state.PoolManager{Host: left, Machine: info.UUID, Boot: boot},
 			}})
-			l.spec.Hosts = l.spec.Hosts[:2]
-			if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said, "-host-gone") {
-				l.t.Errorf("the plan says %s", said)
+			f.spec.Hosts = f.spec.Hosts[:2]
+			if said := fmt.Sprint(f.plan().Warnings); !strings.Contains(said, "-host-gone") {
+				f.t.Errorf("the plan says %s", said)
 			}
-			l.apply()
-			l.world.SetCondition("kvm3", sim.Down)
-			another := l.spec.Volumes[0]
+			f.apply()
+			f.world.SetCondition("kvm3", sim.Down)
+			another := f.spec.Volumes[0]
 			another.Address, another.Name = "volume.another", "another"
-			l.spec.Volumes = append(l.spec.Volumes, another)
-			if l.tryToApply(time.Minute); l.rec.State().ManagerOf(group).Host != left {
-				l.t.Fatal(l.dump())
+			f.spec.Volumes = append(f.spec.Volumes, another)
+			if f.tryToApply(time.Minute); f.rec.State().ManagerOf(group).Host != left {
+				f.t.Fatal(f.dump())
 			}
-			if wanted := l.copySpec(); isGone {
-				l.must(l.c.Takeover(l.t.Context(), &wanted, []spec.Address{left}, "test"))
+			if wanted := f.copySpec(); isGone {
+				f.must(f.c.Takeover(f.t.Context(), &wanted, []spec.Address{left}, "test"))
 			} else {
-				l.world.SetCondition("kvm3", sim.Up)
+				f.world.SetCondition("kvm3", sim.Up)
 			}
 			time.Sleep(10 * time.Minute)
-			if l.apply(); l.rec.State().ManagerOf(group).Host == left {
-				l.t.Error(l.dump())
+			if f.apply(); f.rec.State().ManagerOf(group).Host == left {
+				f.t.Error(f.dump())
 			}
 		})
 	}

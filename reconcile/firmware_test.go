@@ -1,7 +1,6 @@
 package reconcile_test
 
 import (
-	"bytes"
 	"maps"
 	"path"
 	"testing"
@@ -9,54 +8,11 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/planner/plan"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// uefi has guests built from an image that boots with UEFI.
-func (l *lab) uefi() { l.spec.Images[0].Properties = map[string]string{"hw_firmware_type": "uefi"} }
-
-// firmware returns the UEFI variable stores on powered hosts, by UUID. A store whose domain isn't defined on its host
-// is a leftover.
-func (l *lab) firmware() map[string]string {
-	l.t.Helper()
-	kept, truth := map[string]string{}, l.world.Truth()
-	of := map[string]string{} // UUIDs by host and file
-	for _, d := range truth.Domains {
-		of[d.Host+":"+d.NVRAM] = d.UUID
-	}
-	for _, d := range truth.Disks {
-		if !isFirmware(d) || l.fenced(d.Host) {
-			continue
-		}
-		var content bytes.Buffer
-		if err := l.world.OpenDirect(d.Host).DownloadVolume(l.t.Context(), hypervisor.Pool{Path: path.Dir(d.Path)},
-			d.Name,
-			&content, nil); err != nil {
-			l.t.Fatal(err)
-		}
-		uuid := of[d.Host+":"+d.Path]
-		if uuid == "" {
-			l.t.Errorf("%s on %s has no guest", d.Path, d.Host)
-		}
-		kept[uuid] = content.String()
-	}
-	return kept
-}
-
 func isFirmware(d sim.DiskTruth) bool { return path.Base(path.Dir(d.Path)) == "nvram" }
-
-// checkFirmwareKept checks that guests still have their UEFI variables.
-func (l *lab) checkFirmwareKept(before map[string]string) {
-	l.t.Helper()
-	now := l.firmware()
-	for _, in := range l.rec.State().Instances.All() {
-		if was, is := before[in.UUID], now[in.UUID]; was != "" && was != is {
-			l.t.Errorf("the UEFI of %s has kept %q, and had %q", in.Address, is, was)
-		}
-	}
-}
 
 // TestFirmwareStaysWithItsGuest takes a UEFI guest through each kind of operation in turn.
 func TestFirmwareStaysWithItsGuest(t *testing.T) {
@@ -66,46 +22,46 @@ func TestFirmwareStaysWithItsGuest(t *testing.T) {
 }
 
 func firmwareStays(t *testing.T, shared bool) {
-	l := newLab(t, 2, shared)
-	l.startController()
-	defer l.kill()
-	l.uefi()
-	l.wantInstances(1)
-	l.apply()
-	before := l.firmware()
+	f := newFleet(t, 2, shared)
+	f.startController()
+	defer f.kill()
+	f.uefi()
+	f.wantInstances(1)
+	f.apply()
+	before := f.firmware()
 	if len(before) != 1 {
 		t.Fatalf("it keeps %q: the test tests nothing", before)
 	}
 	cold := ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
 	for i, change := range []struct {
-		do    func(*lab)
+		do    func(*fleet)
 		moves bool
 	}{
 		{cold, true},
 		{cold, true},
 		{ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}), true},
-		{(*lab).newImage, false},
-		{(*lab).growRevertibly, false},
+		{(*fleet).newImage, false},
+		{(*fleet).growRevertibly, false},
 		{ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}), false},
-		{func(l *lab) { l.setPower(spec.Stopped) }, false},
+		{func(f *fleet) { f.setPower(spec.Stopped) }, false},
 		{cold, true},
-		{func(l *lab) { l.setPower(spec.Running) }, false},
+		{func(f *fleet) { f.setPower(spec.Running) }, false},
 	} {
-		_, was := l.vm(0)
-		change.do(l)
-		l.apply()
-		if _, is := l.vm(0); is != was != change.moves {
+		_, was := f.vm(0)
+		change.do(f)
+		f.apply()
+		if _, is := f.vm(0); is != was != change.moves {
 			t.Errorf("change %d: it was on host %d and is on %d", i, was, is)
 		}
-		l.checkPlanEmpty()
-		l.checkFirmwareKept(before)
+		f.checkPlanEmpty()
+		f.checkFirmwareKept(before)
 		if t.Failed() {
-			t.Fatalf("after change %d\n%s", i, l.dump())
+			t.Fatalf("after change %d\n%s", i, f.dump())
 		}
 	}
-	l.wantInstances(0)
-	l.apply()
-	if left := l.firmware(); len(left) > 0 {
+	f.wantInstances(0)
+	f.apply()
+	if left := f.firmware(); len(left) > 0 {
 		t.Errorf("terminated, and there is still %q", left)
 	}
 }
@@ -114,30 +70,30 @@ func firmwareStays(t *testing.T, shared bool) {
 // gone.
 func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.uefi()
-		l.wantInstances(1)
-		l.spec.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
-		l.apply()
-		before := l.world.Truth().Domains[0].Definition
-		l.newImage()
-		l.spec.Images = l.spec.Images[1:]
-		l.spec.Images[0].Properties = nil
-		l.apply()
-		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(l)
-		l.apply()
-		l.setMode(1, spec.ModeDrain)
-		l.apply()
-		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})(l)
-		l.setMode(1, spec.ModeActive)
-		l.apply()
-		if now := l.world.Truth().Domains[0].Definition; !maps.Equal(now.Properties, before.Properties) ||
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.uefi()
+		f.wantInstances(1)
+		f.spec.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
+		f.apply()
+		before := f.world.Truth().Domains[0].Definition
+		f.newImage()
+		f.spec.Images = f.spec.Images[1:]
+		f.spec.Images[0].Properties = nil
+		f.apply()
+		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(f)
+		f.apply()
+		f.setMode(1, spec.ModeDrain)
+		f.apply()
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})(f)
+		f.setMode(1, spec.ModeActive)
+		f.apply()
+		if now := f.world.Truth().Domains[0].Definition; !maps.Equal(now.Properties, before.Properties) ||
 			len(before.Properties) == 0 {
 			t.Errorf("it had %v, and has %v", before.Properties, now.Properties)
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
@@ -146,21 +102,21 @@ func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 func TestLateDeletionSparesTheVariablesOfAReturnedGuest(t *testing.T) {
 	for _, cold := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, true)
-			l.startController()
-			defer l.kill()
-			l.uefi()
-			l.wantInstances(1)
-			l.apply()
-			before := l.firmware()
-			l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: time.Hour, Times: 1})
-			ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(l)
-			l.apply()
+			f := newFleet(t, 2, true)
+			f.startController()
+			defer f.kill()
+			f.uefi()
+			f.wantInstances(1)
+			f.apply()
+			before := f.firmware()
+			f.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: time.Hour, Times: 1})
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(f)
+			f.apply()
 			time.Sleep(time.Minute)
-			ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: cold})(l)
-			l.apply()
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: cold})(f)
+			f.apply()
 			time.Sleep(time.Hour)
-			l.checkFirmwareKept(before)
+			f.checkFirmwareKept(before)
 		})
 	}
 }

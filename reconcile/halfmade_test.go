@@ -15,15 +15,15 @@ func TestHalfMadeDisk(t *testing.T) {
 	for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskConfig} {
 		t.Run(string(role), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, false)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
+				f := newFleet(t, 1, false)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
 				format := map[hypervisor.DiskRole]string{
 					hypervisor.DiskRoot: "qcow2", hypervisor.DiskConfig: "raw",
 				}[role]
-				uuid := state.InstanceUUID(l.rec.State().ClusterID, "instance.vm[0]", 1)
-				host, err := l.world.Open(t.Context(),
+				uuid := state.InstanceUUID(f.rec.State().ClusterID, "instance.vm[0]", 1)
+				host, err := f.world.Open(t.Context(),
 					hypervisor.Target{Name: "kvm1", URI: "sim://kvm1", VCPUs: 16, MemoryMiB: 65536, DiskMiB: 1 << 20})
 				if err != nil {
 					t.Fatal(err)
@@ -37,10 +37,10 @@ func TestHalfMadeDisk(t *testing.T) {
 				if _, err := host.CreateVolume(t.Context(), pool, half); err != nil {
 					t.Fatal(err)
 				}
-				l.apply()
-				l.checkConverged()
-				if l.runningTotal() != 1 {
-					t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
+				f.apply()
+				f.checkConverged()
+				if f.runningTotal() != 1 {
+					t.Errorf("%d guests run, want 1\n%s", f.runningTotal(), f.dump())
 				}
 				made, err := host.GetVolume(t.Context(), pool, half.Name)
 				if err != nil || made.Bytes <= half.Bytes || made.Format != format {

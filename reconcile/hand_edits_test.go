@@ -18,37 +18,29 @@ import (
 )
 
 // withEditedGuest runs a test with one guest on kvm1 that has these sorts of sim.SampleEdit.
-func withEditedGuest(t *testing.T, sorts string, test func(*lab)) {
+func withEditedGuest(t *testing.T, sorts string, test func(*fleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.applyOnFirst()
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.applyOnFirst()
 		for sort := range strings.FieldsSeq(sorts) {
-			l.must(l.world.Do("edit kvm1 " + sort))
+			f.must(f.world.Do("edit kvm1 " + sort))
 		}
-		test(l)
+		test(f)
 	})
 }
 
-func (l *lab) firstDomain() hypervisor.Domain {
-	l.t.Helper()
-	in, host := l.vm(0)
-	d, err := l.openHost(host).GetDomain(l.t.Context(), in.UUID)
-	l.must(err)
-	return d
-}
-
-func (l *lab) checkEdits(when, sorts string) {
-	l.t.Helper()
+func (f *fleet) checkEdits(when, sorts string) {
+	f.t.Helper()
 	var want []hypervisor.HandEdit
 	for sort := range strings.FieldsSeq(sorts) {
 		e, _ := sim.SampleEdit(sort)
 		want = append(want, e)
 	}
-	if got := l.firstDomain().Edits; !slices.Equal(got, want) {
-		l.t.Errorf("%s it has %+v, want %q", when, got, sorts)
+	if got := f.firstDomain().Edits; !slices.Equal(got, want) {
+		f.t.Errorf("%s it has %+v, want %q", when, got, sorts)
 	}
 }
 
@@ -63,32 +55,32 @@ func TestOperationsKeepEditsAsTheirPlansSay(t *testing.T) {
 		"rebuild": {plan.Ask{Action: plan.AskRebuild}, "cache usb"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withEditedGuest(t, "cache title usb slots", func(l *lab) {
+			withEditedGuest(t, "cache title usb slots", func(f *fleet) {
 				c.ask.Instance = "instance.vm[0]"
-				l.do(c.ask)
-				l.checkEdits("afterwards", c.left)
+				f.do(c.ask)
+				f.checkEdits("afterwards", c.left)
 			})
 		})
 	}
 }
 
 func TestBothWaysOnFromAnEdit(t *testing.T) {
-	withEditedGuest(t, "cache title", func(l *lab) {
-		for _, e := range l.firstDomain().Edits {
-			l.spec.Instances[0].XMLPatch = append(l.spec.Instances[0].XMLPatch, e.Patch)
+	withEditedGuest(t, "cache title", func(f *fleet) {
+		for _, e := range f.firstDomain().Edits {
+			f.spec.Instances[0].XMLPatch = append(f.spec.Instances[0].XMLPatch, e.Patch)
 		}
-		if p := l.plan(); p.Summary.Interrupt > 0 || messageOf(p.Warnings, planner.CodeHandEdit) != "" {
+		if p := f.plan(); p.Summary.Interrupt > 0 || messageOf(p.Warnings, planner.CodeHandEdit) != "" {
 			t.Errorf("with the patches: %+v", p)
 		}
-		l.apply()
-		l.checkPlanEmpty()
+		f.apply()
+		f.checkPlanEmpty()
 
-		l.must(l.world.Do("edit kvm1 slots"))
-		l.must(l.world.Do("edit kvm1 usb"))
-		l.must(l.openHost(1).DestroyDomain(t.Context(), l.firstDomain().UUID))
-		l.apply()
-		l.checkEdits("after an apply", "")
-		l.checkPlanEmpty()
+		f.must(f.world.Do("edit kvm1 slots"))
+		f.must(f.world.Do("edit kvm1 usb"))
+		f.must(f.openHost(1).DestroyDomain(t.Context(), f.firstDomain().UUID))
+		f.apply()
+		f.checkEdits("after an apply", "")
+		f.checkPlanEmpty()
 	})
 }
 
@@ -96,58 +88,58 @@ func TestServerDropsNoEditUnasked(t *testing.T) {
 	for policy, left := range map[state.DriftPolicy]string{
 		state.DriftReport: "cache slots", state.DriftIgnore: "cache slots", state.DriftMend: "",
 	} {
-		withEditedGuest(t, "cache slots autostart", func(l *lab) {
-			l.setSettings(state.Settings{Drift: map[string]state.DriftPolicy{string(drift.Redefined): policy}})
-			defer l.startDriftController(driftcontrol.Options{})()
+		withEditedGuest(t, "cache slots autostart", func(f *fleet) {
+			f.setSettings(state.Settings{Drift: map[string]state.DriftPolicy{string(drift.Redefined): policy}})
+			defer f.startDriftController(driftcontrol.Options{})()
 			time.Sleep(5 * time.Minute)
-			if l.firstDomain().Autostart || !l.hasNote("autostart") {
-				t.Errorf("%s: autostart is on, or the history is silent: %q", policy, l.notes())
+			if f.firstDomain().Autostart || !f.hasNote("autostart") {
+				t.Errorf("%s: autostart is on, or the history is silent: %q", policy, f.notes())
 			}
-			l.must(l.openHost(1).DestroyDomain(t.Context(), l.firstDomain().UUID))
+			f.must(f.openHost(1).DestroyDomain(t.Context(), f.firstDomain().UUID))
 			time.Sleep(5 * time.Minute)
-			l.checkEdits("restarted under "+string(policy), left)
-			isReported := slices.Contains(l.reports(), "redefined instance.vm[0]")
-			if l.firstDomain().Power != hypervisor.PowerRunning || isReported != (policy == state.DriftReport) {
-				t.Errorf("%s: reports %q\n%s", policy, l.reports(), l.dump())
+			f.checkEdits("restarted under "+string(policy), left)
+			isReported := slices.Contains(f.reports(), "redefined instance.vm[0]")
+			if f.firstDomain().Power != hypervisor.PowerRunning || isReported != (policy == state.DriftReport) {
+				t.Errorf("%s: reports %q\n%s", policy, f.reports(), f.dump())
 			}
 		})
 	}
 }
 
 func TestRecordKnowsOfAutostartWhenTheHostDies(t *testing.T) {
-	withEditedGuest(t, "autostart", func(l *lab) {
-		l.setSettings(state.Settings{Drift: map[string]state.DriftPolicy{string(drift.AutostartOn): state.DriftReport}})
-		stop := l.startDriftController(driftcontrol.Options{})
+	withEditedGuest(t, "autostart", func(f *fleet) {
+		f.setSettings(state.Settings{Drift: map[string]state.DriftPolicy{string(drift.AutostartOn): state.DriftReport}})
+		stop := f.startDriftController(driftcontrol.Options{})
 		time.Sleep(5 * time.Minute)
 		stop()
-		if in, _ := l.vm(0); !in.HasAutostart() {
+		if in, _ := f.vm(0); !in.HasAutostart() {
 			t.Fatal("the record doesn't know")
 		}
-		l.killHost(1)
-		l.checkPlanSays("is not evacuated from kvm1: it has libvirt's autostart")
+		f.killHost(1)
+		f.checkPlanSays("is not evacuated from kvm1: it has libvirt's autostart")
 
-		l.world.SetCondition("kvm1", sim.Up)
-		l.setMode(1, spec.ModeActive)
-		l.apply()
-		if in, _ := l.vm(0); in.HasAutostart() || l.firstDomain().Autostart {
+		f.world.SetCondition("kvm1", sim.Up)
+		f.setMode(1, spec.ModeActive)
+		f.apply()
+		if in, _ := f.vm(0); in.HasAutostart() || f.firstDomain().Autostart {
 			t.Error("the apply has left it on")
 		}
 	})
 }
 
 func TestEditIsReportedOnceAlthoughItsGuestMoves(t *testing.T) {
-	withEditedGuest(t, "cache", func(l *lab) {
-		defer l.startDriftController(driftcontrol.Options{})()
+	withEditedGuest(t, "cache", func(f *fleet) {
+		defer f.startDriftController(driftcontrol.Options{})()
 		time.Sleep(5 * time.Minute)
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: 3 * time.Minute})
-		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm[0]"})
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: 3 * time.Minute})
+		f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm[0]"})
 		time.Sleep(5 * time.Minute)
-		if _, host := l.vm(0); host != 2 || l.hasNote("no longer so") {
-			t.Errorf("it is on host %d, and the history has %q", host, l.notes())
+		if _, host := f.vm(0); host != 2 || f.hasNote("no longer so") {
+			t.Errorf("it is on host %d, and the history has %q", host, f.notes())
 		}
-		l.apply()
-		if time.Sleep(5 * time.Minute); len(l.reports()) > 0 || !l.hasNote("no longer so") {
-			t.Errorf("after the undo: %q, and the history has %q", l.reports(), l.notes())
+		f.apply()
+		if time.Sleep(5 * time.Minute); len(f.reports()) > 0 || !f.hasNote("no longer so") {
+			t.Errorf("after the undo: %q, and the history has %q", f.reports(), f.notes())
 		}
 	})
 }

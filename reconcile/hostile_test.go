@@ -94,50 +94,50 @@ func TestSharedButNotDeclared(t *testing.T) {
 }
 
 func drainUndeclared(t *testing.T, power spec.Power, k int) {
-	l := newLab(t, 2, false)
-	l.drv = undeclaredShareDriver{l.world}
-	l.startController()
-	l.wantInstances(2)
-	l.setPower(power)
-	l.apply()
-	l.kill()
-	before := l.files()
+	f := newFleet(t, 2, false)
+	f.drv = undeclaredShareDriver{f.world}
+	f.startController()
+	f.wantInstances(2)
+	f.setPower(power)
+	f.apply()
+	f.kill()
+	before := f.files()
 	if len(before) == 0 {
 		t.Fatal("the guests have no disks")
 	}
 	bomb := newCrashPoint(k)
-	l.opts.Trace = bomb.trace
-	l.setMode(1, spec.ModeDrain)
-	l.startController()
-	ids := l.approve()
+	f.opts.Trace = bomb.trace
+	f.setMode(1, spec.ModeDrain)
+	f.startController()
+	ids := f.approve()
 	ctx, cancel := context.WithCancel(t.Context())
 	settled := make(chan error, 1)
-	c := l.c
+	c := f.c
 	go func() { settled <- c.AwaitOperations(ctx, ids) }()
 	select {
 	case <-bomb.reached:
-		l.stop()
+		f.stop()
 		bomb.disarm()
 		cancel()
 		<-settled
 	case <-settled:
 		cancel()
 	}
-	l.kill()
-	l.opts.Trace = nil
-	l.startController()
-	defer l.kill()
-	l.apply()
-	l.apply()
+	f.kill()
+	f.opts.Trace = nil
+	f.startController()
+	defer f.kill()
+	f.apply()
+	f.apply()
 	for file := range before {
-		if !l.files()[file] {
-			t.Errorf("killed at %q: %s is gone\n%s", bomb.where, file, l.dump())
+		if !f.files()[file] {
+			t.Errorf("killed at %q: %s is gone\n%s", bomb.where, file, f.dump())
 		}
 	}
-	for _, v := range l.world.Truth().Violations {
+	for _, v := range f.world.Truth().Violations {
 		t.Errorf("violation: %+v", v)
 	}
-	for _, inst := range l.rec.State().Instances.All() {
+	for _, inst := range f.rec.State().Instances.All() {
 		if inst.Phase != state.Active {
 			t.Errorf("killed at %q: %s is %s: %s", bomb.where, inst.Address, inst.Phase, inst.Why)
 		}
@@ -147,51 +147,51 @@ func drainUndeclared(t *testing.T, power spec.Power, k int) {
 // TestOldCopy repeatedly starts a controller on an outdated copy of the record. The hosts must stay unchanged.
 func TestOldCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.startController()
-		l.wantInstances(2)
-		l.apply()
-		old := l.rec.State()
-		l.kill()
-		l.startController()
-		l.wantInstances(4)
-		l.apply()
-		l.kill()
-		l.rec = cluster.NewMemoryFrom(old, time.Now)
-		l.wantInstances(6)
+		f := newFleet(t, 3, true)
+		f.startController()
+		f.wantInstances(2)
+		f.apply()
+		old := f.rec.State()
+		f.kill()
+		f.startController()
+		f.wantInstances(4)
+		f.apply()
+		f.kill()
+		f.rec = cluster.NewMemoryFrom(old, time.Now)
+		f.wantInstances(6)
 		for range 5 {
-			l.startController()
-			plan := l.plan()
-			wanted := l.copySpec()
-			_, err := l.c.Approve(t.Context(),
+			f.startController()
+			plan := f.plan()
+			wanted := f.copySpec()
+			_, err := f.c.Approve(t.Context(),
 				planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
 			if !errors.Is(err, reconcile.ErrBlocked) {
 				t.Errorf("an old copy approves: %v", err)
 			}
-			if err := l.c.Housekeeping(t.Context()); !errors.Is(err, reconcile.ErrOldCopy) {
+			if err := f.c.Housekeeping(t.Context()); !errors.Is(err, reconcile.ErrOldCopy) {
 				t.Errorf("an old copy tidies up: %v", err)
 			}
-			rest := l.startDriftController(driftcontrol.Options{})
+			rest := f.startDriftController(driftcontrol.Options{})
 			time.Sleep(10 * time.Minute)
 			rest()
-			l.kill()
+			f.kill()
 		}
-		if l.rec.State().Term != old.Term {
+		if f.rec.State().Term != old.Term {
 			t.Errorf("an old copy of epoch %d came to epoch %d by what was written into it",
-				old.Term, l.rec.State().Term)
+				old.Term, f.rec.State().Term)
 		}
-		if l.runningTotal() != 4 {
-			t.Errorf("%d guests run", l.runningTotal())
+		if f.runningTotal() != 4 {
+			t.Errorf("%d guests run", f.runningTotal())
 		}
-		l.startController()
-		defer l.kill()
-		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err != nil {
+		f.startController()
+		defer f.kill()
+		if err := f.c.Takeover(t.Context(), &f.spec, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
-		l.apply()
-		l.checkPlanEmpty()
-		if l.runningTotal() != 6 {
-			t.Errorf("%d guests run after the takeover\n%s", l.runningTotal(), l.dump())
+		f.apply()
+		f.checkPlanEmpty()
+		if f.runningTotal() != 6 {
+			t.Errorf("%d guests run after the takeover\n%s", f.runningTotal(), f.dump())
 		}
 	})
 }
@@ -200,42 +200,42 @@ func TestOldCopy(t *testing.T) {
 // its guest. The guest must not be started twice, and is recovered once all hosts have been read.
 func TestTakeoverWithSilentHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.startController()
-		l.wantInstances(1)
-		l.apply()
-		l.kill()
-		guest := l.world.Truth().Domains[0]
-		if err := l.world.OpenDirect("kvm3").DefineDomain(t.Context(), guest.Definition); err != nil {
+		f := newFleet(t, 3, true)
+		f.startController()
+		f.wantInstances(1)
+		f.apply()
+		f.kill()
+		guest := f.world.Truth().Domains[0]
+		if err := f.world.OpenDirect("kvm3").DefineDomain(t.Context(), guest.Definition); err != nil {
 			t.Fatal(err)
 		}
-		l.world.SetCondition(guest.Host, sim.Cut)
-		l.rec = cluster.NewMemory(state.Sim)
-		l.startController()
-		defer l.kill()
-		wanted := l.copySpec()
-		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err == nil {
+		f.world.SetCondition(guest.Host, sim.Cut)
+		f.rec = cluster.NewMemory(state.Sim)
+		f.startController()
+		defer f.kill()
+		wanted := f.copySpec()
+		if err := f.c.Takeover(t.Context(), &wanted, nil, "test"); err == nil {
 			t.Error("a takeover without one of the hosts says nothing of it")
 		}
-		l.apply()
-		if l.runningTotal() != 1 || len(l.world.Truth().Violations) > 0 {
-			t.Fatalf("%v run, violations %+v\n%s", l.runningByHost(), l.world.Truth().Violations, l.dump())
+		f.apply()
+		if f.runningTotal() != 1 || len(f.world.Truth().Violations) > 0 {
+			t.Fatalf("%v run, violations %+v\n%s", f.runningByHost(), f.world.Truth().Violations, f.dump())
 		}
-		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Frozen {
-			t.Fatalf("a guest that may run elsewhere is not frozen\n%s", l.dump())
+		if in, _ := f.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Frozen {
+			t.Fatalf("a guest that may run elsewhere is not frozen\n%s", f.dump())
 		}
-		l.world.SetCondition(guest.Host, sim.Up)
-		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
+		f.world.SetCondition(guest.Host, sim.Up)
+		if err := f.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
-		l.apply()
-		if err := l.c.Housekeeping(t.Context()); err != nil {
+		f.apply()
+		if err := f.c.Housekeeping(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		l.checkPlanEmpty()
-		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Active ||
-			l.hostName(in.Host) != guest.Host || l.runningTotal() != 1 {
-			t.Errorf("%+v, running %v", in, l.runningByHost())
+		f.checkPlanEmpty()
+		if in, _ := f.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Active ||
+			f.hostName(in.Host) != guest.Host || f.runningTotal() != 1 {
+			t.Errorf("%+v, running %v", in, f.runningByHost())
 		}
 	})
 }
@@ -246,25 +246,25 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 	for _, ends := range []string{"seen", "gone", "empty"} {
 		t.Run(ends, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, false)
-				l.startController()
-				l.wantInstances(6)
-				l.apply()
-				l.kill()
-				l.world.SetCondition("kvm2", sim.Cut)
-				l.rec = cluster.NewMemory(state.Sim)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(9)
-				wanted := l.copySpec()
-				if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err == nil {
+				f := newFleet(t, 3, false)
+				f.startController()
+				f.wantInstances(6)
+				f.apply()
+				f.kill()
+				f.world.SetCondition("kvm2", sim.Cut)
+				f.rec = cluster.NewMemory(state.Sim)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(9)
+				wanted := f.copySpec()
+				if err := f.c.Takeover(t.Context(), &wanted, nil, "test"); err == nil {
 					t.Error("a takeover without one of the hosts says nothing of it")
 				}
-				l.apply()
-				if unread := l.rec.State().Unread(); len(unread) != 1 || l.rec.State().Instances.Len() != 4 ||
-					l.runningTotal() != 6 {
+				f.apply()
+				if unread := f.rec.State().Unread(); len(unread) != 1 || f.rec.State().Instances.Len() != 4 ||
+					f.runningTotal() != 6 {
 					t.Fatalf("%d hosts unread, %d instances, %d run\n%s",
-						len(unread), l.rec.State().Instances.Len(), l.runningTotal(), l.dump())
+						len(unread), f.rec.State().Instances.Len(), f.runningTotal(), f.dump())
 				}
 				var gone []spec.Address
 				most := 9
@@ -272,9 +272,9 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 				case "gone":
 					gone, most = []spec.Address{"host.kvm2"}, 11 // two are lost with the host
 				case "empty":
-					for _, d := range l.world.Truth().Domains {
+					for _, d := range f.world.Truth().Domains {
 						if d.Host == "kvm2" {
-							behind := l.world.OpenDirect("kvm2")
+							behind := f.world.OpenDirect("kvm2")
 							if err := errors.Join(behind.DestroyDomain(t.Context(), d.UUID),
 								behind.UndefineDomain(t.Context(), d.UUID),
 								behind.ReleaseClaim(t.Context(), d.Definition.Stamp.Cluster)); err != nil &&
@@ -285,18 +285,18 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 					}
 				}
 				if ends != "gone" {
-					l.world.SetCondition("kvm2", sim.Up)
+					f.world.SetCondition("kvm2", sim.Up)
 				}
 				if ends != "empty" {
-					if err := l.c.Takeover(t.Context(), &wanted, gone, "test"); err != nil {
+					if err := f.c.Takeover(t.Context(), &wanted, gone, "test"); err != nil {
 						t.Fatal(err)
 					}
 				}
-				l.apply()
-				if unread := l.rec.State().Unread(); len(unread) != 0 || l.rec.State().Instances.Len() != 9 ||
-					l.runningTotal() != most {
+				f.apply()
+				if unread := f.rec.State().Unread(); len(unread) != 0 || f.rec.State().Instances.Len() != 9 ||
+					f.runningTotal() != most {
 					t.Errorf("%d hosts unread, %d instances, %d run, want %d\n%s",
-						len(unread), l.rec.State().Instances.Len(), l.runningTotal(), most, l.dump())
+						len(unread), f.rec.State().Instances.Len(), f.runningTotal(), most, f.dump())
 				}
 			})
 		})
@@ -307,29 +307,29 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 func TestGoneHostThatAnswers(t *testing.T) {
 	for _, holds := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, false)
-			l.startController()
-			defer func() { l.kill() }()
-			l.apply() // claims the hosts
-			old := l.rec.State()
-			l.setMode(1, spec.ModeDrain)
+			f := newFleet(t, 2, false)
+			f.startController()
+			defer func() { f.kill() }()
+			f.apply() // claims the hosts
+			old := f.rec.State()
+			f.setMode(1, spec.ModeDrain)
 			if holds {
-				l.wantInstances(1)
+				f.wantInstances(1)
 			}
-			l.apply()
-			l.setMode(1, spec.ModeActive)
-			l.spec.Hosts = l.spec.Hosts[:1]
-			l.kill()
-			l.restore(old)
-			wanted := l.copySpec()
-			err := l.c.Takeover(t.Context(), &wanted, []spec.Address{"host.kvm2"}, "test")
+			f.apply()
+			f.setMode(1, spec.ModeActive)
+			f.spec.Hosts = f.spec.Hosts[:1]
+			f.kill()
+			f.restore(old)
+			wanted := f.copySpec()
+			err := f.c.Takeover(t.Context(), &wanted, []spec.Address{"host.kvm2"}, "test")
 			if (err != nil) != holds {
 				t.Errorf("holds %t: %v", holds, err)
 			}
-			if n := len(l.rec.State().Unread()); n != l.runningTotal() {
+			if n := len(f.rec.State().Unread()); n != f.runningTotal() {
 				t.Errorf("holds %t: %d hosts are unread", holds, n)
 			}
-			if p := l.plan(); p.Summary.Create > 0 {
+			if p := f.plan(); p.Summary.Create > 0 {
 				t.Errorf("holds %t: made a second time: %+v", holds, p.Operations)
 			}
 		})
@@ -341,13 +341,13 @@ func TestTakeoverThaws(t *testing.T) {
 	for _, survives := range []string{"recorded", "other", "none"} {
 		t.Run(survives, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, true)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
-				l.apply()
-				guest := l.world.Truth().Domains[0]
-				there, other := l.world.OpenDirect(guest.Host), l.world.OpenDirect("kvm3")
+				f := newFleet(t, 3, true)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
+				f.apply()
+				guest := f.world.Truth().Domains[0]
+				there, other := f.world.OpenDirect(guest.Host), f.world.OpenDirect("kvm3")
 				check := func(err error) {
 					t.Helper()
 					if err != nil {
@@ -357,9 +357,9 @@ func TestTakeoverThaws(t *testing.T) {
 				check(there.DestroyDomain(t.Context(), guest.UUID))
 				check(other.DefineDomain(t.Context(), guest.Definition))
 				check(other.StartDomain(t.Context(), guest.UUID))
-				l.apply()
-				if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Phase != state.Frozen {
-					t.Fatalf("not frozen\n%s", l.dump())
+				f.apply()
+				if in, _ := f.rec.State().Instances.Get("instance.vm[0]"); in.Phase != state.Frozen {
+					t.Fatalf("not frozen\n%s", f.dump())
 				}
 				if survives != "other" {
 					check(other.DestroyDomain(t.Context(), guest.UUID))
@@ -368,11 +368,11 @@ func TestTakeoverThaws(t *testing.T) {
 				if survives != "recorded" {
 					check(there.UndefineDomain(t.Context(), guest.UUID))
 				}
-				check(l.c.Takeover(t.Context(), &l.spec, nil, "test"))
-				l.apply()
-				l.checkPlanEmpty()
-				if l.runningTotal() != 1 {
-					t.Errorf("%v run\n%s", l.runningByHost(), l.dump())
+				check(f.c.Takeover(t.Context(), &f.spec, nil, "test"))
+				f.apply()
+				f.checkPlanEmpty()
+				if f.runningTotal() != 1 {
+					t.Errorf("%v run\n%s", f.runningByHost(), f.dump())
 				}
 			})
 		})
@@ -385,19 +385,19 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 	for _, c := range []struct{ survives, shared bool }{{true, true}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("survives=%t,shared=%t", c.survives, c.shared), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, c.shared)
-				l.startController()
-				l.wantInstances(1)
-				l.apply()
-				l.kill()
-				guest := l.world.Truth().Domains[0]
+				f := newFleet(t, 3, c.shared)
+				f.startController()
+				f.wantInstances(1)
+				f.apply()
+				f.kill()
+				guest := f.world.Truth().Domains[0]
 				var once sync.Once
-				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+				f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if op.Action != state.Migrate || step != "migrate" || when != operation.Before {
 						return
 					}
 					once.Do(func() {
-						there, third := l.world.OpenDirect(guest.Host), l.world.OpenDirect("kvm3")
+						there, third := f.world.OpenDirect(guest.Host), f.world.OpenDirect("kvm3")
 						err := errors.Join(there.DestroyDomain(t.Context(), guest.UUID),
 							there.UndefineDomain(t.Context(), guest.UUID))
 						if c.survives {
@@ -409,19 +409,19 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 						}
 					})
 				}
-				l.startController()
-				defer l.kill()
-				l.setMode(1, spec.ModeDrain)
-				l.setMode(3, spec.ModeDrain) // it is to go to kvm2
-				l.apply()
-				l.setMode(3, spec.ModeActive)
-				if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Phase != state.Frozen ||
-					l.rec.State().Busy(in.Address) == nil {
-					t.Fatalf("the migration is not stuck\n%s", l.dump())
+				f.startController()
+				defer f.kill()
+				f.setMode(1, spec.ModeDrain)
+				f.setMode(3, spec.ModeDrain) // it is to go to kvm2
+				f.apply()
+				f.setMode(3, spec.ModeActive)
+				if in, _ := f.rec.State().Instances.Get("instance.vm[0]"); in.Phase != state.Frozen ||
+					f.rec.State().Busy(in.Address) == nil {
+					t.Fatalf("the migration is not stuck\n%s", f.dump())
 				}
-				err := l.c.Takeover(t.Context(), &l.spec, nil, "test")
+				err := f.c.Takeover(t.Context(), &f.spec, nil, "test")
 				if !c.shared { // the copy at the destination may be the newer one
-					if err == nil || !strings.Contains(err.Error(), "newest disk") || l.runningTotal() != 0 {
+					if err == nil || !strings.Contains(err.Error(), "newest disk") || f.runningTotal() != 0 {
 						t.Errorf("a takeover chose one of the disks: %v", err)
 					}
 					return
@@ -429,10 +429,10 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				l.apply()
-				l.checkPlanEmpty()
-				if l.runningTotal() != 1 {
-					t.Errorf("%v run\n%s", l.runningByHost(), l.dump())
+				f.apply()
+				f.checkPlanEmpty()
+				if f.runningTotal() != 1 {
+					t.Errorf("%v run\n%s", f.runningByHost(), f.dump())
 				}
 			})
 		})
@@ -444,52 +444,52 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 func TestClaimLostMeanwhile(t *testing.T) {
 	for _, c := range []struct {
 		step   string
-		change func(*lab)
+		change func(*fleet)
 	}{
-		{"disks", func(l *lab) { l.wantInstances(2) }},
-		{"define", func(l *lab) { l.wantInstances(2) }},
-		{"start", func(l *lab) { l.wantInstances(2) }},
-		{"cut", func(l *lab) { l.wantInstances(0) }},
-		{"undefine", func(l *lab) { l.wantInstances(0) }},
-		{"config-drive", func(l *lab) { l.wantInstances(0) }},
-		{"prepare", func(l *lab) { l.setMode(1, spec.ModeDrain) }},
-		{"clean", func(l *lab) { l.setMode(1, spec.ModeDrain) }},
+		{"disks", func(f *fleet) { f.wantInstances(2) }},
+		{"define", func(f *fleet) { f.wantInstances(2) }},
+		{"start", func(f *fleet) { f.wantInstances(2) }},
+		{"cut", func(f *fleet) { f.wantInstances(0) }},
+		{"undefine", func(f *fleet) { f.wantInstances(0) }},
+		{"config-drive", func(f *fleet) { f.wantInstances(0) }},
+		{"prepare", func(f *fleet) { f.setMode(1, spec.ModeDrain) }},
+		{"clean", func(f *fleet) { f.setMode(1, spec.ModeDrain) }},
 	} {
 		t.Run(c.step, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 2, false)
-				l.startController()
-				l.wantInstances(1)
-				l.apply()
-				l.kill()
+				f := newFleet(t, 2, false)
+				f.startController()
+				f.wantInstances(1)
+				f.apply()
+				f.kill()
 				var taken string
 				var then sim.Truth
-				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+				f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if taken != "" || step != c.step || when != operation.Before {
 						return
 					}
-					taken = l.hostName(op.From)
+					taken = f.hostName(op.From)
 					if step == "prepare" || op.Action == state.Create {
-						taken = l.hostName(op.To)
+						taken = f.hostName(op.To)
 					}
-					h := l.world.OpenDirect(taken)
-					if err := h.ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
+					h := f.world.OpenDirect(taken)
+					if err := h.ReleaseClaim(t.Context(), f.rec.State().ClusterID); err != nil {
 						t.Error(err)
 					}
 					if err := h.SetClaim(t.Context(), hypervisor.Claim{Cluster: "0b8d4dc4-2c3b-4c0e-9b55-30b7f3f9a8a1",
 						Fleet: "theirs", Epoch: 1}); err != nil {
 						t.Error(err)
 					}
-					then = l.world.Truth()
+					then = f.world.Truth()
 				}
-				l.startController()
-				defer l.kill()
-				c.change(l)
-				l.apply()
+				f.startController()
+				defer f.kill()
+				c.change(f)
+				f.apply()
 				if taken == "" {
 					t.Fatal("the step was not reached")
 				}
-				if before, after := of(then, taken), of(l.world.Truth(), taken); before != after {
+				if before, after := of(then, taken), of(f.world.Truth(), taken); before != after {
 					t.Errorf("%s was changed:\n%s\nis now:\n%s", taken, before, after)
 				}
 			})
@@ -511,13 +511,4 @@ func of(truth sim.Truth, host string) string {
 		}
 	}
 	return b.String()
-}
-
-// files are the paths of all files in shared pools.
-func (l *lab) files() map[string]bool {
-	files := map[string]bool{}
-	for _, d := range l.world.Truth().Disks {
-		files[d.Path] = true
-	}
-	return files
 }

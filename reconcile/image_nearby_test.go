@@ -47,23 +47,23 @@ func TestGuestsChangeHostsWithoutDownloads(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, web, cache := newLab(t, 3, false), &mirror{content: bytes.Repeat([]byte("disk"), 1<<16)}, t.TempDir()
+				f, web, cache := newFleet(t, 3, false), &mirror{content: bytes.Repeat([]byte("disk"), 1<<16)}, t.TempDir()
 				store, err := disk.NewStore(cache, disk.StoreOptions{Client: &http.Client{Transport: web}})
 				if err != nil {
 					t.Fatal(err)
 				}
 				images := &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})}
-				l.world = sim.New(sim.Options{KeepContent: 1 << 20})
-				l.opts.Images, l.opts.Prefetch = reconcile.Images{Images: images}, images
-				image := &l.spec.Images[0]
+				f.world = sim.New(sim.Options{KeepContent: 1 << 20})
+				f.opts.Images, f.opts.Prefetch = reconcile.Images{Images: images}, images
+				image := &f.spec.Images[0]
 				image.Location, image.Format = "https://images.example.org/os.raw", "raw"
 				image.Checksum = fmt.Sprintf("sha256:%x", sha256.Sum256(web.content))
-				l.startController()
-				defer l.kill()
-				l.wantInstances(2)
-				l.expendable()
-				l.spec.Instances[0].Host, l.spec.Instances[1].Host = "host.kvm1", "host.kvm2"
-				l.apply()
+				f.startController()
+				defer f.kill()
+				f.wantInstances(2)
+				f.expendable()
+				f.spec.Instances[0].Host, f.spec.Instances[1].Host = "host.kvm1", "host.kvm2"
+				f.apply()
 
 				files, _ := filepath.Glob(filepath.Join(cache, "*.image"))
 				if len(files) != 1 || os.Remove(files[0]) != nil {
@@ -71,17 +71,17 @@ func TestGuestsChangeHostsWithoutDownloads(t *testing.T) {
 				}
 				web.requests.Store(0)
 				if c.mode == spec.ModeFenced {
-					l.world.SetCondition("kvm1", sim.Down)
+					f.world.SetCondition("kvm1", sim.Down)
 				}
 				if c.fault.Method != "" {
-					l.world.Inject(c.fault)
+					f.world.Inject(c.fault)
 				}
-				l.setMode(1, c.mode)
-				l.spec.Instances[0].Host = "host.kvm3"
-				l.apply()
-				if _, host := l.vm(0); host != 3 || l.lastOperation(state.Migrate).Phase != state.Done ||
+				f.setMode(1, c.mode)
+				f.spec.Instances[0].Host = "host.kvm3"
+				f.apply()
+				if _, host := f.vm(0); host != 3 || f.lastOperation(state.Migrate).Phase != state.Done ||
 					web.requests.Load() != c.downloads {
-					t.Errorf("it is on kvm%d after %d downloads\n%s", host, web.requests.Load(), l.dump())
+					t.Errorf("it is on kvm%d after %d downloads\n%s", host, web.requests.Load(), f.dump())
 				}
 			})
 		})

@@ -25,22 +25,22 @@ func TestFailedCreateLeavesNoImage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, tc.hosts, tc.shared)
-				l.startController()
-				defer l.kill()
+				f := newFleet(t, tc.hosts, tc.shared)
+				f.startController()
+				defer f.kill()
 				tc.fault.Kind = sim.Fail
-				mend := l.world.Inject(tc.fault)
-				l.wantInstances(2)
-				l.approve()
+				mend := f.world.Inject(tc.fault)
+				f.wantInstances(2)
+				f.approve()
 				time.Sleep(10 * time.Minute)
-				if err := l.c.Housekeeping(t.Context()); err != nil || len(l.images()) != tc.want {
-					t.Errorf("images %v, want %d (%v)", l.images(), tc.want, err)
+				if err := f.c.Housekeeping(t.Context()); err != nil || len(f.images()) != tc.want {
+					t.Errorf("images %v, want %d (%v)", f.images(), tc.want, err)
 				}
 				mend()
-				l.apply()
-				l.checkInvariants()
-				if l.runningTotal() != 2 {
-					t.Errorf("the creates can't be repeated\n%s", l.dump())
+				f.apply()
+				f.checkInvariants()
+				if f.runningTotal() != 2 {
+					t.Errorf("the creates can't be repeated\n%s", f.dump())
 				}
 			})
 		})
@@ -50,20 +50,20 @@ func TestFailedCreateLeavesNoImage(t *testing.T) {
 // TestRetriedCreateKeepsItsImage: a create that keeps failing uploads its image twice, and no more.
 func TestRetriedCreateKeepsItsImage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		l.world.Inject(sim.Fault{Method: "StartDomain", Kind: sim.Fail})
-		l.wantInstances(1)
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		f.world.Inject(sim.Fault{Method: "StartDomain", Kind: sim.Fail})
+		f.wantInstances(1)
 		for attempt, want := range []int{0, 1, 1} {
-			l.approve()
+			f.approve()
 			time.Sleep(10 * time.Minute)
-			if err := l.c.Housekeeping(t.Context()); err != nil || len(l.images()) != want {
-				t.Errorf("attempt %d: images %v, want %d (%v)", attempt+1, l.images(), want, err)
+			if err := f.c.Housekeeping(t.Context()); err != nil || len(f.images()) != want {
+				t.Errorf("attempt %d: images %v, want %d (%v)", attempt+1, f.images(), want, err)
 			}
 		}
-		l.passDays(2)
-		if left := l.images(); len(left) != 0 {
+		f.passDays(2)
+		if left := f.images(); len(left) != 0 {
 			t.Errorf("images %v outlast their retention", left)
 		}
 	})
@@ -72,19 +72,19 @@ func TestRetriedCreateKeepsItsImage(t *testing.T) {
 // TestCreatesShareASlowUpload: an upload that doesn't grow for a while looks abandoned only to other processes.
 func TestCreatesShareASlowUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		l.world.Inject(sim.Fault{Method: "UploadVolume", Kind: sim.Delay, After: time.Minute, Times: 1})
-		l.wantInstances(2)
-		l.approve()
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		f.world.Inject(sim.Fault{Method: "UploadVolume", Kind: sim.Delay, After: time.Minute, Times: 1})
+		f.wantInstances(2)
+		f.approve()
 		time.Sleep(5 * time.Second)
-		l.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 32, RAM: 65536, Disk: 1 << 20} // opens a second connection
-		l.wantInstances(3)
-		l.approve()
+		f.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 32, RAM: 65536, Disk: 1 << 20} // opens a second connection
+		f.wantInstances(3)
+		f.approve()
 		time.Sleep(10 * time.Minute)
-		if l.runningTotal() != 3 || l.world.TriggeredFaults()[sim.Delay] != 1 {
-			t.Errorf("not all guests run, or no upload was slow\n%s", l.dump())
+		if f.runningTotal() != 3 || f.world.TriggeredFaults()[sim.Delay] != 1 {
+			t.Errorf("not all guests run, or no upload was slow\n%s", f.dump())
 		}
 	})
 }

@@ -18,24 +18,24 @@ import (
 // nothing happens to a guest.
 func TestUnknownImageIsFetchedFirst(t *testing.T) {
 	same, other := "sha256:"+strings.Repeat("12", 32), "sha256:"+strings.Repeat("34", 32)
-	l := newLab(t, 1, false)
-	l.rec = cluster.NewMemory(state.Real)
+	f := newFleet(t, 1, false)
+	f.rec = cluster.NewMemory(state.Real)
 	var digest string
 	var asked int
-	l.opts.Contents = func(_ context.Context, image spec.Image) (string, error) {
+	f.opts.Contents = func(_ context.Context, image spec.Image) (string, error) {
 		asked++
 		if digest == "" {
 			return "", errors.New("no server")
 		}
 		return digest, nil
 	}
-	l.spec.Images[0].Location, l.spec.Images[0].Checksum = "https://a.example.org/debian.qcow2", same
-	l.wantInstances(1)
-	l.startController()
-	defer l.kill()
-	l.apply()
+	f.spec.Images[0].Location, f.spec.Images[0].Checksum = "https://a.example.org/debian.qcow2", same
+	f.wantInstances(1)
+	f.startController()
+	defer f.kill()
+	f.apply()
 	offered := func() *plan.Plan {
-		if out := l.offer(planner.Policy{Auto: planner.AutoNone}); out.Plan != nil {
+		if out := f.offer(planner.Policy{Auto: planner.AutoNone}); out.Plan != nil {
 			return out.Plan
 		}
 		return &plan.Plan{}
@@ -43,7 +43,7 @@ func TestUnknownImageIsFetchedFirst(t *testing.T) {
 	if offered(); asked > 0 {
 		t.Errorf("fetched %d times for what is known", asked)
 	}
-	l.spec.Images[0].Location, l.spec.Images[0].Checksum = "https://b.example.org/debian.qcow2", ""
+	f.spec.Images[0].Location, f.spec.Images[0].Checksum = "https://b.example.org/debian.qcow2", ""
 	// The last case is applied.
 	for _, c := range [][2]string{{"", plan.CodeImageUnknown}, {other, string(plan.ActRebuild)}, {same, ""}} {
 		found, want := c[0], c[1]
@@ -60,8 +60,8 @@ func TestUnknownImageIsFetchedFirst(t *testing.T) {
 		}
 	}
 	asked = 0
-	wanted := l.copySpec()
-	if _, _, err := l.c.Plan(t.Context(), &wanted, plan.Options{}); err != nil || asked > 0 {
+	wanted := f.copySpec()
+	if _, _, err := f.c.Plan(t.Context(), &wanted, plan.Options{}); err != nil || asked > 0 {
 		t.Error("somebody who only looks had an image fetched")
 	}
 }

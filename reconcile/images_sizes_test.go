@@ -52,43 +52,43 @@ func uploads(p *plan.Plan) []string {
 
 // Sizes are requested only for images that new instances need, and a failed request does no harm.
 func TestSizesOfImagesToBring(t *testing.T) {
-	l := newLab(t, 2, false)
+	f := newFleet(t, 2, false)
 	sizes := &sizeRecorder{}
-	l.opts.Sizes = sizes
+	f.opts.Sizes = sizes
 	for _, name := range []string{"lost", "unused"} {
-		image := l.spec.Images[0]
+		image := f.spec.Images[0]
 		image.Address, image.Name = spec.NewAddress("image", name), name
 		image.Location, image.Checksum = "/images/"+name, "" // or it would be the same image
-		l.spec.Images = append(l.spec.Images, image)
+		f.spec.Images = append(f.spec.Images, image)
 	}
-	l.wantInstances(3)
-	l.spec.Instances[2].Image = "image.lost"
-	l.startController()
-	defer l.kill()
+	f.wantInstances(3)
+	f.spec.Instances[2].Image = "image.lost"
+	f.startController()
+	defer f.kill()
 	want := []string{"image.debian 422 MiB to 2 hosts on first use", "image.lost to 1 host on first use"}
-	if diff := cmp.Diff(want, uploads(l.plan())); diff != "" {
+	if diff := cmp.Diff(want, uploads(f.plan())); diff != "" {
 		t.Error(diff)
 	}
 	if diff := cmp.Diff([]spec.Address{"image.debian", "image.lost"}, sizes.take()); diff != "" {
 		t.Error(diff)
 	}
-	l.apply()
+	f.apply()
 	sizes.take()
-	if got := uploads(l.plan()); len(got) > 0 {
+	if got := uploads(f.plan()); len(got) > 0 {
 		t.Errorf("uploads when all is there: %v", got)
 	}
 	if got := sizes.take(); len(got) > 0 {
 		t.Errorf("asked about %v when nothing is new", got)
 	}
 	// A drain takes guests, and with them their image, to the other host's own pool.
-	l.spec.Hosts[0].Mode = spec.ModeDrain
+	f.spec.Hosts[0].Mode = spec.ModeDrain
 	leaving := map[spec.Address]bool{}
-	for _, in := range l.rec.State().Instances.All() {
-		if in.Host == l.spec.Hosts[0].Address {
+	for _, in := range f.rec.State().Instances.All() {
+		if in.Host == f.spec.Hosts[0].Address {
 			leaving[in.Image] = true
 		}
 	}
-	l.plan()
+	f.plan()
 	if diff := cmp.Diff(slices.Sorted(maps.Keys(leaving)), sizes.take()); diff != "" || len(leaving) == 0 {
 		t.Errorf("asked about other images than those that leave: %s", diff)
 	}

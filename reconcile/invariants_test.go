@@ -18,29 +18,29 @@ import (
 // newer record, so the domain must not be terminated.
 func TestAheadBetweenPlanAndStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		l.wantInstances(1)
-		l.apply()
-		l.kill()
-		guest := l.world.Truth().Domains[0]
+		f := newFleet(t, 2, true)
+		f.startController()
+		f.wantInstances(1)
+		f.apply()
+		f.kill()
+		guest := f.world.Truth().Domains[0]
 		stamp := *guest.Stamp
 		stamp.Generation += 5
-		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "look" && when == operation.Before {
-				if err := l.world.OpenDirect(guest.Host).SetStamp(t.Context(), guest.UUID, stamp); err != nil {
+				if err := f.world.OpenDirect(guest.Host).SetStamp(t.Context(), guest.UUID, stamp); err != nil {
 					t.Error(err)
 				}
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(0)
-		l.apply()
-		if l.runningTotal() != 1 {
-			t.Errorf("a guest that the record is behind of was terminated\n%s", l.dump())
+		f.startController()
+		defer f.kill()
+		f.wantInstances(0)
+		f.apply()
+		if f.runningTotal() != 1 {
+			t.Errorf("a guest that the record is behind of was terminated\n%s", f.dump())
 		}
-		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Frozen {
+		if in, _ := f.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Frozen {
 			t.Errorf("not frozen: %+v", in)
 		}
 	})
@@ -55,86 +55,64 @@ func TestTakeoverAfterOperationFindsGuestAhead(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, s.shared)
-				l.startController()
-				s.setup(l)
-				l.apply()
-				l.kill()
+				f := newFleet(t, 3, s.shared)
+				f.startController()
+				s.setup(f)
+				f.apply()
+				f.kill()
 				var once sync.Once
 				var ahead *state.Instance
-				l.opts.Trace = func(op state.Operation, _ string, _ operation.TracePoint) {
-					once.Do(func() { ahead = l.stampAhead(op) })
+				f.opts.Trace = func(op state.Operation, _ string, _ operation.TracePoint) {
+					once.Do(func() { ahead = f.stampAhead(op) })
 				}
-				s.change(l)
-				l.startController()
-				defer l.kill()
-				l.approve()
+				s.change(f)
+				f.startController()
+				defer f.kill()
+				f.approve()
 				time.Sleep(10 * time.Minute)
 				if once.Do(func() {}); ahead == nil {
 					return
 				}
-				if in, _ := l.rec.State().Instances.Get(string(ahead.Address)); in == nil || in.Phase != state.Frozen {
-					t.Fatalf("not frozen: %+v\n%s", in, l.dump())
+				if in, _ := f.rec.State().Instances.Get(string(ahead.Address)); in == nil || in.Phase != state.Frozen {
+					t.Fatalf("not frozen: %+v\n%s", in, f.dump())
 				}
-				l.takeover()
-				in, _ := l.rec.State().Instances.Get(string(ahead.Address))
+				f.takeover()
+				in, _ := f.rec.State().Instances.Get(string(ahead.Address))
 				if in.Phase != state.Active || in.Generation < ahead.Generation {
-					t.Errorf("after the takeover: %+v\n%s", in, l.dump())
+					t.Errorf("after the takeover: %+v\n%s", in, f.dump())
 				}
 			})
 		})
 	}
 }
 
-// stampAhead raises the generation in the stamp of an operation's guest, and returns the instance with that generation.
-// It returns nil if there is no such stamp on a living host.
-func (l *lab) stampAhead(op state.Operation) *state.Instance {
-	st := l.rec.State()
-	in, recorded := st.Instances.Get(string(op.Instance))
-	if !recorded || st.HostMode(in.Host) == spec.ModeFenced {
-		return nil
-	}
-	for _, d := range l.world.Truth().Domains {
-		if d.UUID == in.UUID && d.Host == in.Host.Short() && d.Stamp != nil {
-			stamp, ahead := *d.Stamp, *in
-			ahead.Generation += 5
-			stamp.Generation = ahead.Generation
-			if err := l.world.OpenDirect(d.Host).SetStamp(l.t.Context(), d.UUID, stamp); err != nil {
-				l.t.Error(err)
-			}
-			return &ahead
-		}
-	}
-	return nil
-}
-
 // TestDeposedBeforeStart deposes the leader after the define step. Only the leader may start a guest.
 func TestDeposedBeforeStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		l.wantInstances(1)
-		l.kill()
+		f := newFleet(t, 2, true)
+		f.startController()
+		f.wantInstances(1)
+		f.kill()
 		deposed := false
-		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "start" && when == operation.Before && !deposed {
 				deposed = true
-				l.rec.Depose()
+				f.rec.Depose()
 			}
 		}
-		l.startController()
-		ids := l.approve()
-		_ = l.c.AwaitOperations(t.Context(), ids)
-		if !deposed || l.runningTotal() != 0 {
-			t.Errorf("deposed %v, then %d guests were started", deposed, l.runningTotal())
+		f.startController()
+		ids := f.approve()
+		_ = f.c.AwaitOperations(t.Context(), ids)
+		if !deposed || f.runningTotal() != 0 {
+			t.Errorf("deposed %v, then %d guests were started", deposed, f.runningTotal())
 		}
-		l.kill()
-		l.startController()
-		defer l.kill()
-		l.apply()
-		l.checkPlanEmpty()
-		if l.runningTotal() != 1 {
-			t.Errorf("%d guests run in the next epoch", l.runningTotal())
+		f.kill()
+		f.startController()
+		defer f.kill()
+		f.apply()
+		f.checkPlanEmpty()
+		if f.runningTotal() != 1 {
+			t.Errorf("%d guests run in the next epoch", f.runningTotal())
 		}
 	})
 }
@@ -143,34 +121,34 @@ func TestDeposedBeforeStart(t *testing.T) {
 // created or written.
 func TestDefinedIsNotBuiltAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
+		f := newFleet(t, 2, true)
 		bomb := make(chan struct{})
 		over := make(chan struct{})
-		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Action == state.Create && step == "verify" && when == operation.Before {
 				close(bomb)
 				<-over
 			}
 		}
-		l.spec.Hosts = l.spec.Hosts[:1]
-		l.startController()
-		l.wantInstances(1)
-		ids := l.approve()
-		c := l.c
+		f.spec.Hosts = f.spec.Hosts[:1]
+		f.startController()
+		f.wantInstances(1)
+		ids := f.approve()
+		c := f.c
 		go func() { _ = c.AwaitOperations(t.Context(), ids) }()
 		<-bomb
-		l.stop()
+		f.stop()
 		close(over)
-		l.kill()
-		l.opts.Trace = nil
+		f.kill()
+		f.opts.Trace = nil
 		for _, method := range []string{"CreateVolume", "UploadVolume", "DeleteVolume"} {
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: method})
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Method: method})
 		}
-		l.startController()
-		defer l.kill()
-		l.apply()
-		l.checkConverged()
-		if got := l.world.Truth().Domains[0].Starts; got != 1 {
+		f.startController()
+		defer f.kill()
+		f.apply()
+		f.checkConverged()
+		if got := f.world.Truth().Domains[0].Starts; got != 1 {
 			t.Errorf("started %d times", got)
 		}
 	})
@@ -180,25 +158,25 @@ func TestDefinedIsNotBuiltAgain(t *testing.T) {
 func TestSourceIsKeptUntilTheMoveIsOnRecord(t *testing.T) {
 	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, false)
+			f := newFleet(t, 2, false)
 			seen := 0
-			l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+			f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 				if step != "clean" || when != operation.Before {
 					return
 				}
 				seen++
-				if now, _ := l.rec.State().Operations.Get(op.ID); !slices.Contains(now.Steps, "moved") {
+				if now, _ := f.rec.State().Operations.Get(op.ID); !slices.Contains(now.Steps, "moved") {
 					t.Errorf("%s: the source is cleaned after %v", op.ID, now.Steps)
 				}
 			}
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.setPower(power)
-			l.apply()
-			l.setMode(1, spec.ModeDrain)
-			l.apply()
-			l.checkConverged()
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.setPower(power)
+			f.apply()
+			f.setMode(1, spec.ModeDrain)
+			f.apply()
+			f.checkConverged()
 			if seen != 1 {
 				t.Errorf("cleaned %d times", seen)
 			}
@@ -209,26 +187,26 @@ func TestSourceIsKeptUntilTheMoveIsOnRecord(t *testing.T) {
 // TestTrashInUse: disks of an instance that came back are not deleted with the trash, whatever it is called now.
 func TestTrashInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		in, _ := f.rec.State().Instances.Get("instance.vm[0]")
 		back := *in
 		back.Address = "instance.back"
-		l.wantInstances(0)
-		l.apply()
-		result, err := l.rec.Propose(t.Context(),
+		f.wantInstances(0)
+		f.apply()
+		result, err := f.rec.Propose(t.Context(),
 			state.Command{Restore: &state.RecordFound{Instances: []state.Instance{back}}})
 		if err != nil || result.Refused != nil {
 			t.Fatal(err, result.Refused)
 		}
 		time.Sleep(48 * time.Hour) // virtual
-		if err := l.c.Housekeeping(t.Context()); err != nil || l.rec.State().Trash.Len() > 0 {
-			t.Errorf("%d things are in the trash that came back: %v", l.rec.State().Trash.Len(), err)
+		if err := f.c.Housekeeping(t.Context()); err != nil || f.rec.State().Trash.Len() > 0 {
+			t.Errorf("%d things are in the trash that came back: %v", f.rec.State().Trash.Len(), err)
 		}
-		if root := back.Disks[0].Path; !l.files()[root] {
+		if root := back.Disks[0].Path; !f.files()[root] {
 			t.Errorf("%s was deleted", root)
 		}
 	})

@@ -17,14 +17,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
-// beginAtFloor replaces the empty record by one that waits for the upgrade of a member of the previous release.
-func (l *lab) beginAtFloor() {
-	l.rewriteRecord(func(st *state.State) { st.Level = state.Floor })
-}
-
 // forEachJournal runs a trial for each list of steps that an operation of a scenario commits, at the last point that
 // has it. A sample takes every seventh scenario.
-func forEachJournal(t *testing.T, prepare func(*lab), keep func(point) bool, run func(*trial)) {
+func forEachJournal(t *testing.T, prepare func(*fleet), keep func(point) bool, run func(*trial)) {
 	for i, s := range matrixScenarios() {
 		if tier.Samples(t, tier.All) && i%7 != 0 {
 			continue
@@ -32,7 +27,7 @@ func forEachJournal(t *testing.T, prepare func(*lab), keep func(point) bool, run
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			setup, seen := s.setup, map[string]bool{}
-			s.setup = func(l *lab) { prepare(l); setup(l) }
+			s.setup = func(f *fleet) { prepare(f); setup(f) }
 			for _, c := range slices.Backward(listCells(t, s)) {
 				key := fmt.Sprint(c.op.ID, c.op.Steps)
 				if seen[key] || !keep(c.point) {
@@ -94,7 +89,7 @@ func (tr *trial) checkSettles() {
 //tier:race all
 func TestOperationIsFinishedAfterTheLevelHasRisen(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	forEachJournal(t, (*lab).beginAtFloor, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
+	forEachJournal(t, (*fleet).beginAtFloor, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
 		tr.crashAtPoint()
 		tr.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
 		if op := tr.resume(); op.Phase != state.Done {
@@ -139,7 +134,7 @@ func TestUndoEndsAlthoughItsPoolFails(t *testing.T) {
 		{"hangs", sim.Fault{Kind: sim.Drop}, all},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			forEachJournal(t, func(*lab) {}, hasUnusedFiles, func(tr *trial) {
+			forEachJournal(t, func(*fleet) {}, hasUnusedFiles, func(tr *trial) {
 				tr.crashAtPoint()
 				files, fault := tr.revoke(), c.fault
 				for _, f := range files {

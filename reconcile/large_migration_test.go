@@ -48,47 +48,47 @@ func TestDrainOfLargeGuest(t *testing.T) {
 }
 
 func (c largeDrain) run(t *testing.T) {
-	l := newLab(t, 2, false)
-	l.world = sim.New(sim.Options{
+	f := newFleet(t, 2, false)
+	f.world = sim.New(sim.Options{
 		MigrationSpeed: 110 << 20, MemoryPerGiB: 1300 * time.Millisecond, GuestWrites: 300 << 30,
 	})
-	l.spec.Migration, l.spec.Flavors[0].RAM, l.spec.Flavors[0].Disk = c.settings, 256<<10, 4<<20
-	for i := range l.spec.Hosts {
-		l.spec.Hosts[i].Capacity = &spec.Capacity{VCPUs: 16, RAM: 512 << 10, Disk: 8 << 20}
+	f.spec.Migration, f.spec.Flavors[0].RAM, f.spec.Flavors[0].Disk = c.settings, 256<<10, 4<<20
+	for i := range f.spec.Hosts {
+		f.spec.Hosts[i].Capacity = &spec.Capacity{VCPUs: 16, RAM: 512 << 10, Disk: 8 << 20}
 	}
-	l.startController()
-	defer l.kill()
-	l.wantInstances(1)
-	l.applyOnFirst()
+	f.startController()
+	defer f.kill()
+	f.wantInstances(1)
+	f.applyOnFirst()
 	if c.bitmap != "" {
-		l.leaveBitmap(c.bitmap)
+		f.leaveBitmap(c.bitmap)
 	}
 	if c.fault != "" {
-		l.world.Inject(sim.Fault{Kind: c.fault, Host: "kvm1", Method: "Migrate"})
+		f.world.Inject(sim.Fault{Kind: c.fault, Host: "kvm1", Method: "Migrate"})
 	}
-	l.setMode(1, spec.ModeDrain)
-	estimate, began := time.Duration(l.plan().Summary.Seconds)*time.Second, time.Now()
-	id := l.approve()[0]
+	f.setMode(1, spec.ModeDrain)
+	estimate, began := time.Duration(f.plan().Summary.Seconds)*time.Second, time.Now()
+	id := f.approve()[0]
 	if c.killAfter > 0 {
 		time.Sleep(c.killAfter)
-		l.kill()
-		l.startController()
+		f.kill()
+		f.startController()
 	}
-	op, _ := l.rec.State().Operations.Get(id)
-	for ; !op.Phase.Final() && time.Since(began) < 6*time.Hour; op, _ = l.rec.State().Operations.Get(id) {
+	op, _ := f.rec.State().Operations.Get(id)
+	for ; !op.Phase.Final() && time.Since(began) < 6*time.Hour; op, _ = f.rec.State().Operations.Get(id) {
 		time.Sleep(20 * time.Second)
-		if d := l.world.Truth().Domains[0]; d.Power == hypervisor.PowerPaused && !c.mayPause {
+		if d := f.world.Truth().Domains[0]; d.Power == hypervisor.PowerPaused && !c.mayPause {
 			t.Fatalf("it is paused on %s after %s", d.Host, time.Since(began))
 		}
 	}
-	d := l.world.Truth().Domains[0]
+	d := f.world.Truth().Domains[0]
 	if d.Starts != 1 || d.Power != hypervisor.PowerRunning || (d.Host == "kvm1") != (c.fails != "") ||
 		!strings.Contains(op.Error, c.fails) {
 		t.Fatalf("it is %s on %s, and its migration is %s: %s", d.Power, d.Host, op.Phase, op.Error)
 	}
-	l.checkInvariants()
+	f.checkInvariants()
 	if c.fails == "" {
-		l.checkConverged()
+		f.checkConverged()
 	}
 	if took := time.Since(began); c.fault == "" && (took > 2*estimate || estimate > 2*took) {
 		t.Errorf("it took %s of virtual time, and the plan said %s", took, estimate)
@@ -96,18 +96,18 @@ func (c largeDrain) run(t *testing.T) {
 }
 
 func TestARepeatedMigrationGetsEmptyFiles(t *testing.T) {
-	for name, begin := range map[string]func(*lab){
-		"created": func(l *lab) { l.wantInstances(1); l.applyOnFirst() },
+	for name, begin := range map[string]func(*fleet){
+		"created": func(f *fleet) { f.wantInstances(1); f.applyOnFirst() },
 		"adopted": withAdoptedOverlay(spec.Running),
 	} {
-		inLab(t, func(t *testing.T, l *lab) {
-			begin(l)
-			l.world.Inject(sim.Fault{Kind: sim.Flood, Host: "kvm1", Method: "Migrate"})
-			drainFirst(l)
-			id := l.approve()[0]
+		inFleet(t, func(t *testing.T, f *fleet) {
+			begin(f)
+			f.world.Inject(sim.Fault{Kind: sim.Flood, Host: "kvm1", Method: "Migrate"})
+			drainFirst(f)
+			id := f.approve()[0]
 			time.Sleep(20 * time.Minute)
-			l.checkConverged()
-			if op, _ := l.rec.State().Operations.Get(id); strings.Count(strings.Join(op.Steps, "\n"), "files ") != 2 {
+			f.checkConverged()
+			if op, _ := f.rec.State().Operations.Get(id); strings.Count(strings.Join(op.Steps, "\n"), "files ") != 2 {
 				t.Errorf("%s: want two sets of files: %q", name, op.Steps)
 			}
 		})
@@ -115,10 +115,10 @@ func TestARepeatedMigrationGetsEmptyFiles(t *testing.T) {
 }
 
 // leaveBitmap gives the root disk of the only guest a bitmap, as a backup does.
-func (l *lab) leaveBitmap(name string) {
-	l.t.Helper()
-	ctx, d, pool := l.t.Context(), l.world.Truth().Domains[0], hypervisor.Pool{Path: "/srv/vms"}
-	h := l.world.OpenDirect(d.Host)
+func (f *fleet) leaveBitmap(name string) {
+	f.t.Helper()
+	ctx, d, pool := f.t.Context(), f.world.Truth().Domains[0], hypervisor.Pool{Path: "/srv/vms"}
+	h := f.world.OpenDirect(d.Host)
 	to, err := h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: "backup.qcow2", Format: "qcow2", Bytes: 4 << 40})
 	if err == nil {
 		_, err = h.BackUpDisks(ctx, hypervisor.OfDomain(d.UUID),
@@ -128,6 +128,6 @@ func (l *lab) leaveBitmap(name string) {
 		err = h.DeleteVolume(ctx, pool, to.Name)
 	}
 	if err != nil {
-		l.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }

@@ -15,53 +15,53 @@ import (
 
 // guestsWithoutFence make a running guest whose live migration copies no config drive. They return the position of the
 // disk that it copies.
-var guestsWithoutFence = map[string]func(*lab) int{
-	"adopted": func(l *lab) int {
-		withAdoptedOverlay(spec.Running)(l)
+var guestsWithoutFence = map[string]func(*fleet) int{
+	"adopted": func(f *fleet) int {
+		withAdoptedOverlay(spec.Running)(f)
 		return 0
 	},
-	"shared with a local volume": func(l *lab) int {
-		l.spec.Pools[0].Shared = true
-		withOtherPool(spec.Running)(l)
+	"shared with a local volume": func(f *fleet) int {
+		f.spec.Pools[0].Shared = true
+		withOtherPool(spec.Running)(f)
 		return 1
 	},
 }
 
 // undoWithLateCalls begins a live migration that is undone, and takes effect after ten minutes all the same. The
 // destination's deletions meet the faults.
-func (l *lab) undoWithLateCalls(deletions ...sim.Fault) {
-	l.kill()
-	l.startWithHook("migrate", operation.Before, func() {
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: 10 * time.Minute, Times: 1})
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "Migrate", Times: 1})
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DropFilters"}) // The guest needs its filters.
-		for _, f := range deletions {
-			f.Host, f.Method, f.After = "kvm2", "DeleteVolume", time.Hour
-			l.world.Inject(f)
+func (f *fleet) undoWithLateCalls(deletions ...sim.Fault) {
+	f.kill()
+	f.startWithHook("migrate", operation.Before, func() {
+		f.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: 10 * time.Minute, Times: 1})
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "Migrate", Times: 1})
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DropFilters"}) // The guest needs its filters.
+		for _, fault := range deletions {
+			fault.Host, fault.Method, fault.After = "kvm2", "DeleteVolume", time.Hour
+			f.world.Inject(fault)
 		}
 	})
-	drainFirst(l)
-	l.approve()
+	drainFirst(f)
+	f.approve()
 }
 
 // checkOutlivesLateDeletion has a guest write to a disk at the destination, follows the advice of its freeze, and
 // requires the write once the deletions have arrived.
-func (l *lab) checkOutlivesLateDeletion(position int) {
-	l.t.Helper()
-	in := l.only()
-	want, err := l.world.WriteDisk("kvm2", in.UUID, position, 7)
-	l.must(err)
-	l.world.ClearFaults("*")
-	l.must(l.c.Housekeeping(l.t.Context()))
-	if l.only().Phase == state.Frozen {
-		l.resolve(in.Address, "kvm2")
+func (f *fleet) checkOutlivesLateDeletion(position int) {
+	f.t.Helper()
+	in := f.only()
+	want, err := f.world.WriteDisk("kvm2", in.UUID, position, 7)
+	f.must(err)
+	f.world.ClearFaults("*")
+	f.must(f.c.Housekeeping(f.t.Context()))
+	if f.only().Phase == state.Frozen {
+		f.resolve(in.Address, "kvm2")
 	}
 	time.Sleep(2 * time.Hour)
-	if got, err := l.world.ReadFile("kvm2", l.only().Disks[position].Path); got != want {
-		l.t.Fatalf("its disk has %v (%v), want %v\n%s", got, err, want, l.dump())
+	if got, err := f.world.ReadFile("kvm2", f.only().Disks[position].Path); got != want {
+		f.t.Fatalf("its disk has %v (%v), want %v\n%s", got, err, want, f.dump())
 	}
-	l.apply()
-	l.checkPlanEmpty()
+	f.apply()
+	f.checkPlanEmpty()
 }
 
 // The controller dies after an undo has sent a deletion, and the guest arrives on that file before the next one leads.
@@ -69,15 +69,15 @@ func TestNextLeaderKnowsOfAnUndosDeletion(t *testing.T) {
 	for name, makeGuest := range guestsWithoutFence {
 		for _, kind := range []sim.FaultKind{sim.Late, sim.Delay} {
 			t.Run(fmt.Sprint(name, " ", kind), func(t *testing.T) {
-				inLab(t, func(t *testing.T, l *lab) {
-					position := makeGuest(l)
-					l.undoWithLateCalls(sim.Fault{Kind: kind})
+				inFleet(t, func(t *testing.T, f *fleet) {
+					position := makeGuest(f)
+					f.undoWithLateCalls(sim.Fault{Kind: kind})
 					time.Sleep(10 * time.Second)
-					l.kill()
+					f.kill()
 					time.Sleep(20 * time.Minute)
-					l.startController()
+					f.startController()
 					time.Sleep(time.Minute)
-					l.checkOutlivesLateDeletion(position)
+					f.checkOutlivesLateDeletion(position)
 				})
 			})
 		}
@@ -88,11 +88,11 @@ func TestNextLeaderKnowsOfAnUndosDeletion(t *testing.T) {
 func TestUndoStaysOpenWhileAGuestCanArriveOnADoomedFile(t *testing.T) {
 	for name, makeGuest := range guestsWithoutFence {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				position := makeGuest(l)
-				l.undoWithLateCalls(sim.Fault{Kind: sim.Late})
+			inFleet(t, func(t *testing.T, f *fleet) {
+				position := makeGuest(f)
+				f.undoWithLateCalls(sim.Fault{Kind: sim.Late})
 				time.Sleep(30 * time.Minute)
-				l.checkOutlivesLateDeletion(position)
+				f.checkOutlivesLateDeletion(position)
 			})
 		})
 	}
@@ -102,20 +102,20 @@ func TestUndoStaysOpenWhileAGuestCanArriveOnADoomedFile(t *testing.T) {
 func TestUndoStaysOpenWhileADoomedFileCannotBeRead(t *testing.T) {
 	for name, makeGuest := range guestsWithoutFence {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				makeGuest(l)
-				l.undoWithLateCalls(sim.Fault{Kind: sim.Late})
+			inFleet(t, func(t *testing.T, f *fleet) {
+				makeGuest(f)
+				f.undoWithLateCalls(sim.Fault{Kind: sim.Late})
 				isDeleting := func(step string) bool { return strings.HasPrefix(step, "deleting ") }
 				for range 600 {
-					if slices.ContainsFunc(l.lastOperation(state.Migrate).Steps, isDeleting) {
+					if slices.ContainsFunc(f.lastOperation(state.Migrate).Steps, isDeleting) {
 						break
 					}
 					time.Sleep(time.Second)
 				}
-				l.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm2", Method: "GetVolume"})
+				f.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm2", Method: "GetVolume"})
 				time.Sleep(30 * time.Minute)
-				if op := l.lastOperation(state.Migrate); op.Phase.Final() {
-					t.Errorf("the migration is %s\n%s", op.Phase, l.dump())
+				if op := f.lastOperation(state.Migrate); op.Phase.Final() {
+					t.Errorf("the migration is %s\n%s", op.Phase, f.dump())
 				}
 			})
 		})
@@ -124,12 +124,12 @@ func TestUndoStaysOpenWhileADoomedFileCannotBeRead(t *testing.T) {
 
 // A config drive keeps a late migration out only once it is deleted.
 func TestUndoStaysOpenIfTheConfigDriveCannotBeDeleted(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.applyOnFirst()
-		l.undoWithLateCalls(sim.Fault{Kind: sim.Fail, Times: 2}, sim.Fault{Kind: sim.Late})
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.applyOnFirst()
+		f.undoWithLateCalls(sim.Fault{Kind: sim.Fail, Times: 2}, sim.Fault{Kind: sim.Late})
 		time.Sleep(30 * time.Minute)
-		l.checkOutlivesLateDeletion(0)
+		f.checkOutlivesLateDeletion(0)
 	})
 }
 
@@ -137,15 +137,15 @@ func TestUndoStaysOpenIfTheConfigDriveCannotBeDeleted(t *testing.T) {
 func TestRepeatedResolveKnowsOfTheDeletion(t *testing.T) {
 	for name, makeGuest := range guestsWithoutFence {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				position := makeGuest(l)
-				l.undoWithLateCalls(sim.Fault{Kind: sim.Late})
+			inFleet(t, func(t *testing.T, f *fleet) {
+				position := makeGuest(f)
+				f.undoWithLateCalls(sim.Fault{Kind: sim.Late})
 				time.Sleep(30 * time.Minute)
-				l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "MirrorDisk"})
-				if _, err := l.keep(l.copiesOf(l.only().Address), "kvm2"); err == nil || l.rec.State().OpenOperations() > 0 {
-					t.Fatalf("the first resolve returns %v\n%s", err, l.dump())
+				f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "MirrorDisk"})
+				if _, err := f.keep(f.copiesOf(f.only().Address), "kvm2"); err == nil || f.rec.State().OpenOperations() > 0 {
+					t.Fatalf("the first resolve returns %v\n%s", err, f.dump())
 				}
-				l.checkOutlivesLateDeletion(position)
+				f.checkOutlivesLateDeletion(position)
 			})
 		})
 	}
@@ -155,17 +155,17 @@ func TestRepeatedResolveKnowsOfTheDeletion(t *testing.T) {
 func TestUndoEndsOnceItsDeletionIsAnswered(t *testing.T) {
 	for name, makeGuest := range guestsWithoutFence {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				makeGuest(l)
-				l.undoWithLateCalls(sim.Fault{Kind: sim.Late})
+			inFleet(t, func(t *testing.T, f *fleet) {
+				makeGuest(f)
+				f.undoWithLateCalls(sim.Fault{Kind: sim.Late})
 				time.Sleep(4 * time.Minute)
-				l.checkFrozen("novaplan resolve")
-				l.world.ClearFaults("*")
+				f.checkFrozen("novaplan resolve")
+				f.world.ClearFaults("*")
 				time.Sleep(2 * time.Hour)
-				if in := l.only(); in.Phase != state.Active || l.runningByHost()["kvm1"] != 1 {
-					t.Errorf("it is %s, and guests run on %v\n%s", in.Phase, l.runningByHost(), l.dump())
+				if in := f.only(); in.Phase != state.Active || f.runningByHost()["kvm1"] != 1 {
+					t.Errorf("it is %s, and guests run on %v\n%s", in.Phase, f.runningByHost(), f.dump())
 				}
-				l.checkInvariants()
+				f.checkInvariants()
 			})
 		})
 	}
@@ -174,15 +174,15 @@ func TestUndoEndsOnceItsDeletionIsAnswered(t *testing.T) {
 func TestResolveEndsAnUndoWhoseDeletionHangs(t *testing.T) {
 	for name, makeGuest := range guestsWithoutFence {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				makeGuest(l)
-				l.undoWithLateCalls(sim.Fault{Kind: sim.Late})
+			inFleet(t, func(t *testing.T, f *fleet) {
+				makeGuest(f)
+				f.undoWithLateCalls(sim.Fault{Kind: sim.Late})
 				time.Sleep(4 * time.Minute)
-				l.resolve(l.only().Address, "kvm1")
-				if in := l.only(); in.Phase != state.Active || l.runningByHost()["kvm1"] != 1 {
-					t.Errorf("it is %s, and guests run on %v\n%s", in.Phase, l.runningByHost(), l.dump())
+				f.resolve(f.only().Address, "kvm1")
+				if in := f.only(); in.Phase != state.Active || f.runningByHost()["kvm1"] != 1 {
+					t.Errorf("it is %s, and guests run on %v\n%s", in.Phase, f.runningByHost(), f.dump())
 				}
-				l.checkInvariants()
+				f.checkInvariants()
 			})
 		})
 	}
@@ -192,12 +192,12 @@ func TestResolveEndsAnUndoWhoseDeletionHangs(t *testing.T) {
 func TestUndoEndsAfterARefusedDeletion(t *testing.T) {
 	for name, makeGuest := range guestsWithoutFence {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				makeGuest(l)
-				l.undoWithLateCalls(sim.Fault{Kind: sim.Fail})
+			inFleet(t, func(t *testing.T, f *fleet) {
+				makeGuest(f)
+				f.undoWithLateCalls(sim.Fault{Kind: sim.Fail})
 				time.Sleep(time.Minute)
-				if op := l.lastOperation(state.Migrate); op.Phase != state.Failed || len(l.trashedFiles()) == 0 {
-					t.Errorf("it is %s, and the trash has %v\n%s", op.Phase, l.trashedFiles(), l.dump())
+				if op := f.lastOperation(state.Migrate); op.Phase != state.Failed || len(f.trashedFiles()) == 0 {
+					t.Errorf("it is %s, and the trash has %v\n%s", op.Phase, f.trashedFiles(), f.dump())
 				}
 			})
 		})

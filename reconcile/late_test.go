@@ -2,7 +2,6 @@ package reconcile_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -42,61 +41,41 @@ func TestLateCallsOfAMove(t *testing.T) {
 }
 
 func moveWithLateCalls(t *testing.T, method string, power spec.Power, times int) {
-	l := newLab(t, 2, false)
-	l.lateCreates = method == "CreateVolume"
-	l.startController()
-	defer func() { l.kill() }()
-	l.wantInstances(2)
-	l.apply()
-	l.setPower(power)
-	l.apply()
+	f := newFleet(t, 2, false)
+	f.lateCreates = method == "CreateVolume"
+	f.startController()
+	defer func() { f.kill() }()
+	f.wantInstances(2)
+	f.apply()
+	f.setPower(power)
+	f.apply()
 	began := time.Now()
 	for _, drained := range []int{1, 2, 1, 2} {
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: method, After: 10 * time.Minute, Times: times})
-		l.setMode(1, spec.ModeActive)
-		l.setMode(2, spec.ModeActive)
-		l.setMode(drained, spec.ModeDrain)
-		l.apply()
-		l.apply() // what failed is planned again
-		l.world.ClearFaults("*")
+		f.world.Inject(sim.Fault{Kind: sim.Late, Method: method, After: 10 * time.Minute, Times: times})
+		f.setMode(1, spec.ModeActive)
+		f.setMode(2, spec.ModeActive)
+		f.setMode(drained, spec.ModeDrain)
+		f.apply()
+		f.apply() // what failed is planned again
+		f.world.ClearFaults("*")
 	}
 	if took := time.Since(began); took > 9*time.Minute {
 		t.Fatalf("the moves took %s: nothing came late", took)
 	}
 	time.Sleep(20 * time.Minute) // virtual
-	l.setMode(2, spec.ModeActive)
-	l.apply()
-	if err := l.c.Housekeeping(t.Context()); err != nil {
+	f.setMode(2, spec.ModeActive)
+	f.apply()
+	if err := f.c.Housekeeping(t.Context()); err != nil {
 		t.Error(err)
 	}
-	l.checkDisksKept()
-	l.setPower(spec.Stopped)
-	l.apply()
-	l.setPower(spec.Running)
-	l.apply()
-	l.checkPlanEmpty()
-	if l.runningTotal() != 2 {
-		t.Errorf("%d guests run, want 2\n%s", l.runningTotal(), l.dump())
-	}
-}
-
-// checkDisksKept fails unless every recorded disk is where the record says.
-func (l *lab) checkDisksKept() {
-	l.t.Helper()
-	there := map[string]bool{}
-	for _, d := range l.world.Truth().Disks {
-		there[d.Host+":"+d.Path] = true
-	}
-	for _, in := range l.rec.State().Instances.All() {
-		disks := in.Disks
-		if in.Kept != nil {
-			disks = append(slices.Clip(disks), in.Kept.Disks...)
-		}
-		for _, d := range disks {
-			if at := strings.TrimSuffix(l.poolPrefix(in.Pool.Shared, in.Host), ":") + ":" + d.Path; !there[at] {
-				l.t.Errorf("%s of %s is gone: %s", d.Role, in.Address, at)
-			}
-		}
+	f.checkDisksKept()
+	f.setPower(spec.Stopped)
+	f.apply()
+	f.setPower(spec.Running)
+	f.apply()
+	f.checkPlanEmpty()
+	if f.runningTotal() != 2 {
+		t.Errorf("%d guests run, want 2\n%s", f.runningTotal(), f.dump())
 	}
 }
 
@@ -105,15 +84,15 @@ func (l *lab) checkDisksKept() {
 func TestMoveOntoAnotherFile(t *testing.T) {
 	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, false)
-			l.startController()
-			defer l.kill()
-			l.setMode(2, spec.ModeDrain)
-			l.wantInstances(2)
-			l.apply()
-			l.setPower(power)
-			l.apply()
-			there, pool := l.world.OpenDirect("kvm2"), hypervisor.Pool{Path: "/srv/vms"}
+			f := newFleet(t, 2, false)
+			f.startController()
+			defer f.kill()
+			f.setMode(2, spec.ModeDrain)
+			f.wantInstances(2)
+			f.apply()
+			f.setPower(power)
+			f.apply()
+			there, pool := f.world.OpenDirect("kvm2"), hypervisor.Pool{Path: "/srv/vms"}
 			if _, err := there.EnsurePool(t.Context(), pool); err != nil {
 				t.Fatal(err)
 			}
@@ -121,22 +100,22 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 			if _, err := there.CreateVolume(t.Context(), pool, given); err != nil {
 				t.Fatal(err)
 			}
-			l.setMode(2, spec.ModeActive)
-			l.setMode(1, spec.ModeDrain)
-			l.apply()
-			l.checkConverged()
-			for _, d := range l.world.Truth().Disks {
+			f.setMode(2, spec.ModeActive)
+			f.setMode(1, spec.ModeDrain)
+			f.apply()
+			f.checkConverged()
+			for _, d := range f.world.Truth().Disks {
 				if strings.Contains(d.Path, "-root-") && d.BackingPath != "/srv/vms/"+debianFile+"-1.qcow2" {
 					t.Errorf("%s:%s stands on %q", d.Host, d.Path, d.BackingPath)
 				}
 			}
-			l.setPower(spec.Stopped)
-			l.apply()
-			l.setPower(spec.Running)
-			l.apply()
-			l.checkConverged()
-			if l.runningTotal() != 2 {
-				t.Errorf("%d guests run, want 2\n%s", l.runningTotal(), l.dump())
+			f.setPower(spec.Stopped)
+			f.apply()
+			f.setPower(spec.Running)
+			f.apply()
+			f.checkConverged()
+			if f.runningTotal() != 2 {
+				t.Errorf("%d guests run, want 2\n%s", f.runningTotal(), f.dump())
 			}
 		})
 	}
@@ -153,41 +132,41 @@ func TestUndoneCreateStaysUndone(t *testing.T) {
 }
 
 func killWhileUndoing(t *testing.T, at string) {
-	l := newLab(t, 1, false)
+	f := newFleet(t, 1, false)
 	reached, over := make(chan struct{}), make(chan struct{})
-	l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+	f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 		if step != at {
 			return
 		}
 		if when == operation.Before {
-			l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: 10 * time.Minute, Times: 1})
+			f.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: 10 * time.Minute, Times: 1})
 			return
 		}
 		close(reached)
 		<-over
 	}
-	l.startController()
-	l.wantInstances(1)
-	l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DefineDomain", Times: 1})
-	ids := l.approve()
+	f.startController()
+	f.wantInstances(1)
+	f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DefineDomain", Times: 1})
+	ids := f.approve()
 	settled := make(chan error, 1)
-	c := l.c
+	c := f.c
 	go func() { settled <- c.AwaitOperations(t.Context(), ids) }()
 	<-reached
-	l.stop()
+	f.stop()
 	close(over)
 	<-settled
-	l.kill()
-	l.opts.Trace = nil
-	l.startController()
-	defer l.kill()
-	l.apply()
-	l.apply() // what failed is planned again
+	f.kill()
+	f.opts.Trace = nil
+	f.startController()
+	defer f.kill()
+	f.apply()
+	f.apply() // what failed is planned again
 	time.Sleep(20 * time.Minute)
-	l.checkDisksKept()
-	l.checkPlanEmpty()
-	if l.runningTotal() != 1 {
-		t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
+	f.checkDisksKept()
+	f.checkPlanEmpty()
+	if f.runningTotal() != 1 {
+		t.Errorf("%d guests run, want 1\n%s", f.runningTotal(), f.dump())
 	}
 }
 
@@ -195,42 +174,42 @@ func killWhileUndoing(t *testing.T, at string) {
 // abandoned, with the old name's UUID and the new name's stamp. It is recognized as an orphan and removed.
 func TestRenamedWhileCreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
+		f := newFleet(t, 1, true)
 		reached, over := make(chan struct{}), make(chan struct{})
-		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "define" && when == operation.Before {
 				close(reached)
 				<-over
 			}
 		}
-		l.startController()
-		l.wantInstances(1)
-		l.approve()
+		f.startController()
+		f.wantInstances(1)
+		f.approve()
 		<-reached
-		l.spec.Instances[0].Address = "instance.other[0]"
-		l.spec.Moved = []spec.Moved{{From: "instance.vm", To: "instance.other"}}
-		l.approve()
-		l.stop()
+		f.spec.Instances[0].Address = "instance.other[0]"
+		f.spec.Moved = []spec.Moved{{From: "instance.vm", To: "instance.other"}}
+		f.approve()
+		f.stop()
 		close(over)
-		l.kill() // the next controller stamps it with the new name
-		l.opts.Trace = nil
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 10 * time.Minute, Times: 200})
-		l.startController()
-		defer l.kill()
-		l.apply() // the earlier controller's operation fails
-		l.world.ClearFaults("*")
-		l.apply()
+		f.kill() // the next controller stamps it with the new name
+		f.opts.Trace = nil
+		f.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 10 * time.Minute, Times: 200})
+		f.startController()
+		defer f.kill()
+		f.apply() // the earlier controller's operation fails
+		f.world.ClearFaults("*")
+		f.apply()
 		time.Sleep(20 * time.Minute)
-		if n := len(l.world.Truth().Domains); n != 2 {
+		if n := len(f.world.Truth().Domains); n != 2 {
 			t.Fatalf("%d domains, want one that came late, too", n)
 		}
-		if p := l.plan(); !p.Empty() || len(p.Errors) > 0 {
+		if p := f.plan(); !p.Empty() || len(p.Errors) > 0 {
 			t.Errorf("it stands in the way: %+v %+v", p.Changes, p.Errors)
 		}
-		if err := l.c.Housekeeping(t.Context()); err != nil {
+		if err := f.c.Housekeeping(t.Context()); err != nil {
 			t.Error(err)
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
@@ -238,26 +217,26 @@ func TestRenamedWhileCreated(t *testing.T) {
 // The newest disk can't be determined, so the guest isn't started. Once started by hand, it stays on that host.
 func TestOffAtBothEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		defer l.kill()
-		l.arriveUnseenAndLosePower(t)
-		l.setBothHosts(sim.Up)
-		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		if in.Phase != state.Frozen || !strings.Contains(in.Why, "novaplan resolve") || l.runningTotal() != 0 {
-			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
+		f := newFleet(t, 2, false)
+		defer f.kill()
+		f.arriveUnseenAndLosePower(t)
+		f.setBothHosts(sim.Up)
+		in, _ := f.rec.State().Instances.Get("instance.vm[0]")
+		if in.Phase != state.Frozen || !strings.Contains(in.Why, "novaplan resolve") || f.runningTotal() != 0 {
+			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, f.runningByHost(), f.dump())
 		}
-		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err == nil ||
-			!strings.Contains(err.Error(), "novaplan resolve") || l.runningTotal() != 0 {
+		if err := f.c.Takeover(t.Context(), &f.spec, nil, "test"); err == nil ||
+			!strings.Contains(err.Error(), "novaplan resolve") || f.runningTotal() != 0 {
 			t.Errorf("a takeover chose one of the disks: %v", err)
 		}
-		if err := l.world.OpenDirect("kvm2").StartDomain(t.Context(), in.UUID); err != nil {
+		if err := f.world.OpenDirect("kvm2").StartDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		l.apply()
-		l.checkPlanEmpty()
-		if l.runningByHost()["kvm2"] != 1 {
-			t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
+		f.apply()
+		f.checkPlanEmpty()
+		if f.runningByHost()["kvm2"] != 1 {
+			t.Errorf("guests run on %v\n%s", f.runningByHost(), f.dump())
 		}
 	})
 }
@@ -267,50 +246,33 @@ func TestOffAtBothEnds(t *testing.T) {
 func TestOffBesideAFencedEnd(t *testing.T) {
 	for alive, fenced := range map[string]int{"kvm1": 2, "kvm2": 1} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, false)
-			defer l.kill()
-			l.arriveUnseenAndLosePower(t)
-			l.world.SetCondition(alive, sim.Up)
-			l.setMode(1, spec.ModeActive)
-			l.setMode(fenced, spec.ModeFenced)
-			l.approve()
+			f := newFleet(t, 2, false)
+			defer f.kill()
+			f.arriveUnseenAndLosePower(t)
+			f.world.SetCondition(alive, sim.Up)
+			f.setMode(1, spec.ModeActive)
+			f.setMode(fenced, spec.ModeFenced)
+			f.approve()
 			time.Sleep(time.Hour)
-			in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-			if in.Phase != state.Frozen || !strings.Contains(in.Why, alive+" is off") || l.runningTotal() != 0 {
-				t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
+			in, _ := f.rec.State().Instances.Get("instance.vm[0]")
+			if in.Phase != state.Frozen || !strings.Contains(in.Why, alive+" is off") || f.runningTotal() != 0 {
+				t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, f.runningByHost(), f.dump())
 			}
-			if err := l.world.OpenDirect(alive).StartDomain(t.Context(), in.UUID); err != nil {
+			if err := f.world.OpenDirect(alive).StartDomain(t.Context(), in.UUID); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Hour)
-			in, _ = l.rec.State().Instances.Get("instance.vm[0]")
-			if in.Phase != state.Active || l.hostName(in.Host) != alive || l.runningByHost()[alive] != 1 {
-				t.Errorf("it is %s on %s; guests run on %v\n%s", in.Phase, in.Host, l.runningByHost(), l.dump())
+			in, _ = f.rec.State().Instances.Get("instance.vm[0]")
+			if in.Phase != state.Active || f.hostName(in.Host) != alive || f.runningByHost()[alive] != 1 {
+				t.Errorf("it is %s on %s; guests run on %v\n%s", in.Phase, in.Host, f.runningByHost(), f.dump())
 			}
 		})
 	}
 }
 
-// arriveUnseenAndLosePower leaves a guest defined at both ends of its live migration, with both hosts down.
-func (l *lab) arriveUnseenAndLosePower(t *testing.T) {
-	l.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
-	l.startController()
-	l.wantInstances(1)
-	l.apply()
-	before := l.world.Truth().Domains[0].Definition
-	l.setMode(1, spec.ModeDrain)
-	l.approve()
-	time.Sleep(time.Minute)
-	l.setBothHosts(sim.Cut)
-	if err := l.world.OpenDirect("kvm1").DefineDomain(t.Context(), before); err != nil {
-		t.Fatal(err)
-	}
-	l.setBothHosts(sim.Down)
-}
-
-func (l *lab) setBothHosts(c sim.Condition) {
-	l.world.SetCondition("kvm1", c)
-	l.world.SetCondition("kvm2", c)
+func (f *fleet) setBothHosts(c sim.Condition) {
+	f.world.SetCondition("kvm1", c)
+	f.world.SetCondition("kvm2", c)
 	time.Sleep(time.Hour)
 }
 
@@ -319,43 +281,43 @@ func (l *lab) setBothHosts(c sim.Condition) {
 // wrote last.
 func TestLandedGuestGoesOnThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer func() { l.kill() }()
-		l.wantInstances(1)
-		l.apply()
-		before := l.world.Truth().Domains[0].Definition
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer func() { f.kill() }()
+		f.wantInstances(1)
+		f.apply()
+		before := f.world.Truth().Domains[0].Definition
 		reached, over := make(chan struct{}), make(chan struct{})
-		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "moved" && when == operation.Before {
 				close(reached)
 				<-over
 			}
 		}
-		l.kill()
-		l.startController()
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+		f.kill()
+		f.startController()
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 		<-reached
-		l.stop()
+		f.stop()
 		close(over)
-		l.world.SetCondition("kvm2", sim.Down)
-		if err := l.world.OpenDirect("kvm1").DefineDomain(t.Context(), before); err != nil {
+		f.world.SetCondition("kvm2", sim.Down)
+		if err := f.world.OpenDirect("kvm1").DefineDomain(t.Context(), before); err != nil {
 			t.Fatal(err)
 		}
-		l.world.SetCondition("kvm2", sim.Up)
-		if on := l.runningTotal(); on != 0 {
+		f.world.SetCondition("kvm2", sim.Up)
+		if on := f.runningTotal(); on != 0 {
 			t.Fatalf("%d guests run", on)
 		}
-		l.kill()
-		l.opts.Trace = nil
-		l.startController()
-		l.apply()
-		l.apply()
-		l.checkDisksKept()
-		l.checkConverged()
-		if l.runningByHost()["kvm2"] != 1 {
-			t.Errorf("guests are on %v\n%s", l.runningByHost(), l.dump())
+		f.kill()
+		f.opts.Trace = nil
+		f.startController()
+		f.apply()
+		f.apply()
+		f.checkDisksKept()
+		f.checkConverged()
+		if f.runningByHost()["kvm2"] != 1 {
+			t.Errorf("guests are on %v\n%s", f.runningByHost(), f.dump())
 		}
 	})
 }
@@ -364,28 +326,28 @@ func TestLandedGuestGoesOnThere(t *testing.T) {
 // destination's definition must stay, because the source's may vanish at any time.
 func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.setPower(spec.Stopped)
-		l.apply()
-		l.world.Inject(sim.Fault{
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.setPower(spec.Stopped)
+		f.apply()
+		f.world.Inject(sim.Fault{
 			Kind: sim.Late, Host: "kvm1", Method: "UndefineDomain", After: 75 * time.Second, Times: 200,
 		})
-		l.world.Inject(sim.Fault{
+		f.world.Inject(sim.Fault{
 			Kind: sim.Late, Host: "kvm2", Method: "UndefineDomain", After: 14 * time.Second, Times: 200,
 		})
-		l.setMode(1, spec.ModeDrain)
-		l.apply()
-		l.world.ClearFaults("*")
+		f.setMode(1, spec.ModeDrain)
+		f.apply()
+		f.world.ClearFaults("*")
 		time.Sleep(5 * time.Minute)
-		l.apply()
-		l.checkDisksKept()
-		l.checkPlanEmpty()
-		for _, d := range l.world.Truth().Domains {
+		f.apply()
+		f.checkDisksKept()
+		f.checkPlanEmpty()
+		for _, d := range f.world.Truth().Domains {
 			if d.Host != "kvm2" {
-				t.Errorf("it is on %s\n%s", d.Host, l.dump())
+				t.Errorf("it is on %s\n%s", d.Host, f.dump())
 			}
 		}
 	})
@@ -395,19 +357,19 @@ func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 // migration leaves nothing behind.
 func TestSourceKeepsItsDefinition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.setPower(spec.Stopped)
-		l.apply()
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "UndefineDomain", Times: 200})
-		l.setMode(1, spec.ModeDrain)
-		l.apply()
-		l.checkInvariants()
-		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.setPower(spec.Stopped)
+		f.apply()
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "UndefineDomain", Times: 200})
+		f.setMode(1, spec.ModeDrain)
+		f.apply()
+		f.checkInvariants()
+		in, _ := f.rec.State().Instances.Get("instance.vm[0]")
 		if in.Host != "host.kvm1" || in.Phase != state.Active {
-			t.Errorf("it is %s on %s\n%s", in.Phase, in.Host, l.dump())
+			t.Errorf("it is %s on %s\n%s", in.Phase, in.Host, f.dump())
 		}
 	})
 }
@@ -424,25 +386,25 @@ func TestMigrationComesLate(t *testing.T) {
 		for times := 0; times < 6; times += stepsApart(t, 3) {
 			t.Run(fmt.Sprintf("%s/%d", after, times+1), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := newLab(t, 2, false)
-					l.world = sim.New(sim.Options{Latency: time.Millisecond, MigrationSpeed: 4 << 30})
-					l.startController()
-					defer l.kill()
-					l.wantInstances(2)
-					l.apply()
-					l.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: after, Times: times + 1})
-					l.setMode(1, spec.ModeDrain)
-					l.apply()
-					l.world.ClearFaults("*")
+					f := newFleet(t, 2, false)
+					f.world = sim.New(sim.Options{Latency: time.Millisecond, MigrationSpeed: 4 << 30})
+					f.startController()
+					defer f.kill()
+					f.wantInstances(2)
+					f.apply()
+					f.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: after, Times: times + 1})
+					f.setMode(1, spec.ModeDrain)
+					f.apply()
+					f.world.ClearFaults("*")
 					time.Sleep(5 * time.Minute)
-					if err := l.c.Housekeeping(t.Context()); err != nil {
+					if err := f.c.Housekeeping(t.Context()); err != nil {
 						t.Error(err)
 					}
-					l.apply()
-					l.checkDisksKept()
-					l.checkPlanEmpty()
-					if l.runningByHost()["kvm2"] != 2 {
-						t.Errorf("guests are on %v\n%s", l.runningByHost(), l.dump())
+					f.apply()
+					f.checkDisksKept()
+					f.checkPlanEmpty()
+					if f.runningByHost()["kvm2"] != 2 {
+						t.Errorf("guests are on %v\n%s", f.runningByHost(), f.dump())
 					}
 				})
 			})
@@ -452,18 +414,18 @@ func TestMigrationComesLate(t *testing.T) {
 
 // A config drive in the trash is still on the host, so it wouldn't keep a late migration out.
 func TestUndoneMigrationDeletesItsConfigDriveAfterARefusal(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.applyOnFirst()
-		l.kill()
-		l.world.Inject(sim.Fault{Kind: sim.Break, Method: "Migrate"})
-		l.startWithHook("migrate", operation.Before, func() {
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "ListDomains", Host: "kvm2", Times: 1})
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.applyOnFirst()
+		f.kill()
+		f.world.Inject(sim.Fault{Kind: sim.Break, Method: "Migrate"})
+		f.startWithHook("migrate", operation.Before, func() {
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "ListDomains", Host: "kvm2", Times: 1})
 		})
-		l.setMode(1, spec.ModeDrain)
-		l.tryToApply(time.Hour)
-		if op := l.lastOperation(state.Migrate); op.Phase == state.Revoking || l.rec.State().Trash.Len() > 0 {
-			t.Errorf("the migration is %s, with %d in the trash\n%s", op.Phase, l.rec.State().Trash.Len(), l.dump())
+		f.setMode(1, spec.ModeDrain)
+		f.tryToApply(time.Hour)
+		if op := f.lastOperation(state.Migrate); op.Phase == state.Revoking || f.rec.State().Trash.Len() > 0 {
+			t.Errorf("the migration is %s, with %d in the trash\n%s", op.Phase, f.rec.State().Trash.Len(), f.dump())
 		}
 	})
 }

@@ -10,30 +10,30 @@ import (
 // A volume group takes no changes while one may still take effect on a host that has left the spec.
 func TestPoolGoesOnOnceTheBlockOfItsManagerIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "lost", []string{"san"})
-		l.startController()
-		defer l.kill()
-		l.settle("a create with a lost answer")
-		l.trouble, l.spec.Instances[0].Host = "none", "host.kvm2"
-		l.settle("a move")
-		l.passDays(2)
+		f := newPoolFleet(t, "lost", []string{"san"})
+		f.startController()
+		defer f.kill()
+		f.settle("a create with a lost answer")
+		f.trouble, f.spec.Instances[0].Host = "none", "host.kvm2"
+		f.settle("a move")
+		f.passDays(2)
 
-		all := l.spec.Hosts
-		l.spec.Hosts = all[1:]
-		if warnings := fmt.Sprint(l.plan().Warnings); !strings.Contains(warnings, "put its block back") {
+		all := f.spec.Hosts
+		f.spec.Hosts = all[1:]
+		if warnings := fmt.Sprint(f.plan().Warnings); !strings.Contains(warnings, "put its block back") {
 			t.Fatalf("the plan warns %s", warnings)
 		}
-		l.apply()
-		l.volumes(3, 0, 0)
-		l.apply()
-		if l.rec.State().Volumes.Len() != 1 || !strings.Contains(l.dump(), "put its block back") {
-			t.Fatalf("want the second volume refused:\n%s", l.dump())
+		f.apply()
+		f.volumes(3, 0, 0)
+		f.apply()
+		if f.rec.State().Volumes.Len() != 1 || !strings.Contains(f.dump(), "put its block back") {
+			t.Fatalf("want the second volume refused:\n%s", f.dump())
 		}
 
-		l.spec.Hosts = all
-		l.apply()
-		if l.rec.State().Volumes.Len() != 2 || len(l.plan().Changes) > 0 || l.readAll()[0] != l.data[0] {
-			t.Error(l.dump())
+		f.spec.Hosts = all
+		f.apply()
+		if f.rec.State().Volumes.Len() != 2 || len(f.plan().Changes) > 0 || f.readAll()[0] != f.data[0] {
+			t.Error(f.dump())
 		}
 	})
 }

@@ -73,18 +73,18 @@ func (h lostFinishHost) DestroyDomain(ctx context.Context, id string) error {
 func TestAGuestWhoseArrivalWasNotConfirmedStaysAtTheDestination(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, shared)
-			drv := &lostFinish{Driver: l.world}
-			l.drv = drv
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.applyOnFirst()
-			l.setMode(1, spec.ModeDrain)
-			l.apply()
-			l.checkConverged()
-			if drv.resumed || drv.left != nil || l.runningByHost()["kvm2"] != 1 {
-				t.Errorf("source resumed: %v, left: %v\n%s", drv.resumed, drv.left != nil, l.dump())
+			f := newFleet(t, 2, shared)
+			drv := &lostFinish{Driver: f.world}
+			f.drv = drv
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.applyOnFirst()
+			f.setMode(1, spec.ModeDrain)
+			f.apply()
+			f.checkConverged()
+			if drv.resumed || drv.left != nil || f.runningByHost()["kvm2"] != 1 {
+				t.Errorf("source resumed: %v, left: %v\n%s", drv.resumed, drv.left != nil, f.dump())
 			}
 		})
 	}

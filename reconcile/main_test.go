@@ -27,10 +27,10 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// checkFleetCount returns an error if the tests have called newLab too often, and names those with the most calls.
+// checkFleetCount returns an error if the tests have called newFleet too often, and names those with the most calls.
 func checkFleetCount() error {
 	total, byTest := 0, map[string]int{}
-	for name, count := range labCounts.Range {
+	for name, count := range fleetCounts.Range {
 		test, _, _ := strings.Cut(name.(string), "/")
 		fleets := int(count.(*atomic.Int64).Load())
 		byTest[test] += fleets

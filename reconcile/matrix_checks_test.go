@@ -197,9 +197,9 @@ func (tr *trial) checkConvergence(p *plan.Plan) {
 		return
 	}
 	tr.checkReplicasFollow()
-	l := *tr.lab
-	l.t = leakCollector{tr.t, tr}
-	l.checkInvariants()
+	f := *tr.fleet
+	f.t = leakCollector{tr.t, tr}
+	f.checkInvariants()
 }
 
 // leakCollector turns the failures of a check into findings.

@@ -160,7 +160,7 @@ func (tr *trial) describePoint(op state.Operation, step string) point {
 
 // trial is one run of a scenario.
 type trial struct {
-	*lab
+	*fleet
 	cell
 	writes   []guestWrite
 	overlays []hypervisor.DiskRename // of an external snapshot
@@ -171,7 +171,7 @@ type trial struct {
 
 // newTrial sets a scenario up, and has every guest write to its disks. Its change is not approved yet.
 func newTrial(t *testing.T, s scenario) *trial {
-	tr := &trial{lab: newLab(t, 3, s.shared), findings: map[finding]string{}}
+	tr := &trial{fleet: newFleet(t, 3, s.shared), findings: map[finding]string{}}
 	tr.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
 	_, err := tr.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
 		ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: state.Level,
@@ -180,11 +180,11 @@ func newTrial(t *testing.T, s scenario) *trial {
 	// With one worker, operations have a fixed order. Only settle retries those that are parked.
 	tr.opts.Parallelism, tr.opts.Retry, tr.opts.Times.Patience = 1, 1000*time.Hour, time.Second
 	tr.startController()
-	s.setup(tr.lab)
+	s.setup(tr.fleet)
 	tr.apply()
 	tr.writeEverywhere()
 	tr.kill()
-	s.change(tr.lab)
+	s.change(tr.fleet)
 	tr.addForeignGuests()
 	return tr
 }

@@ -20,42 +20,42 @@ import (
 func TestLateMigrationWhileAnotherIsTried(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 3, shared)
+			f := newFleet(t, 3, shared)
 			var once sync.Once
-			l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+			f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 				if step == "look" && when == operation.Before && len(op.Tried) > 0 {
 					once.Do(func() {
-						l.world.SetCondition("kvm1", sim.Cut)
-						time.AfterFunc(50*time.Second, func() { l.world.SetCondition("kvm1", sim.Up) })
+						f.world.SetCondition("kvm1", sim.Cut)
+						time.AfterFunc(50*time.Second, func() { f.world.SetCondition("kvm1", sim.Up) })
 					})
 				}
 			}
-			l.startController()
-			defer l.kill()
-			l.setMode(2, spec.ModeDrain)
-			l.setMode(3, spec.ModeDrain)
-			l.wantInstances(1)
-			l.apply()
-			l.setMode(2, spec.ModeActive)
-			l.setMode(3, spec.ModeActive)
-			l.setMode(1, spec.ModeDrain)
-			l.world.Inject(sim.Fault{
+			f.startController()
+			defer f.kill()
+			f.setMode(2, spec.ModeDrain)
+			f.setMode(3, spec.ModeDrain)
+			f.wantInstances(1)
+			f.apply()
+			f.setMode(2, spec.ModeActive)
+			f.setMode(3, spec.ModeActive)
+			f.setMode(1, spec.ModeDrain)
+			f.world.Inject(sim.Fault{
 				Kind: sim.Late, Method: "Migrate", Host: "kvm1", After: 30 * time.Second, Times: 2,
 			})
-			l.approve()
+			f.approve()
 			time.Sleep(10 * time.Minute)
-			l.heal()
+			f.heal()
 			time.Sleep(5 * time.Minute)
-			l.setMode(1, spec.ModeDrain)
-			l.apply()
-			l.checkPlanEmpty()
-			for a, in := range l.rec.State().Instances.All() {
+			f.setMode(1, spec.ModeDrain)
+			f.apply()
+			f.checkPlanEmpty()
+			for a, in := range f.rec.State().Instances.All() {
 				if in.Phase != state.Active {
 					t.Errorf("%s is %s: %s", a, in.Phase, in.Why)
 				}
 			}
-			if on := l.runningByHost(); on["kvm1"] != 0 || l.runningTotal() != 1 {
-				t.Errorf("guests run on %v\n%s", on, l.dump())
+			if on := f.runningByHost(); on["kvm1"] != 0 || f.runningTotal() != 1 {
+				t.Errorf("guests run on %v\n%s", on, f.dump())
 			}
 		})
 	}
@@ -75,51 +75,51 @@ func TestLateMigrationAfterRedefinition(t *testing.T) {
 }
 
 func redefineBeforeItMoves(t *testing.T, shared, another bool) {
-	l := newLab(t, 3, shared)
+	f := newFleet(t, 3, shared)
 	var once sync.Once
-	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+	f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		if op.To == "host.kvm3" && op.Action == state.Migrate && step == "look" && when == operation.Before {
 			once.Do(func() { time.Sleep(35 * time.Minute) }) // virtual: the first one takes effect
 		}
 	}
-	l.startController()
-	defer l.kill()
-	l.abandonMigration(sim.Fault{Kind: sim.Late, After: 30 * time.Minute, Times: 9})
-	in, _ := l.vm(0)
-	l.edit(1, in.UUID)
-	l.apply()
-	if now, _ := l.vm(0); now.Generation == in.Generation {
+	f.startController()
+	defer f.kill()
+	f.abandonMigration(sim.Fault{Kind: sim.Late, After: 30 * time.Minute, Times: 9})
+	in, _ := f.vm(0)
+	f.edit(1, in.UUID)
+	f.apply()
+	if now, _ := f.vm(0); now.Generation == in.Generation {
 		t.Fatal("it was not defined again: the test tests nothing")
 	}
 	if another {
-		l.setMode(2, spec.ModeDrain)
-		l.setMode(3, spec.ModeActive)
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+		f.setMode(2, spec.ModeDrain)
+		f.setMode(3, spec.ModeActive)
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 	}
 	time.Sleep(50 * time.Minute)
-	l.heal()
-	if err := l.c.Housekeeping(t.Context()); err != nil {
+	f.heal()
+	if err := f.c.Housekeeping(t.Context()); err != nil {
 		t.Error(err)
 	}
-	l.setMode(2, spec.ModeDrain)
-	l.apply()
-	l.checkPlanEmpty()
-	if in, host := l.vm(0); in.Phase != state.Active || host == 2 || l.runningTotal() != 1 {
-		t.Errorf("%s on kvm%d, want it active elsewhere: %s\n%s", in.Phase, host, in.Why, l.dump())
+	f.setMode(2, spec.ModeDrain)
+	f.apply()
+	f.checkPlanEmpty()
+	if in, host := f.vm(0); in.Phase != state.Active || host == 2 || f.runningTotal() != 1 {
+		t.Errorf("%s on kvm%d, want it active elsewhere: %s\n%s", in.Phase, host, in.Why, f.dump())
 	}
 }
 
 // edit changes the definition of a guest by hand, as with virsh edit.
-func (l *lab) edit(host int, uuid string) {
-	l.t.Helper()
-	for _, d := range l.world.Truth().Domains {
+func (f *fleet) edit(host int, uuid string) {
+	f.t.Helper()
+	for _, d := range f.world.Truth().Domains {
 		if d.UUID != uuid || d.Host != fmt.Sprintf("kvm%d", host) {
 			continue
 		}
 		d.Definition.MemoryMiB -= 64
-		if err := l.openHost(host).DefineDomain(l.t.Context(), d.Definition); err != nil {
-			l.t.Fatal(err)
+		if err := f.openHost(host).DefineDomain(f.t.Context(), d.Definition); err != nil {
+			f.t.Fatal(err)
 		}
 	}
 }
@@ -137,28 +137,28 @@ func TestLateMigrationBeforeTerminate(t *testing.T) {
 }
 
 func terminateWhileItMoves(t *testing.T, at string, shared bool) {
-	l := newLab(t, 2, shared)
+	f := newFleet(t, 2, shared)
 	var once sync.Once
-	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+	f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		if op.Action == state.Terminate && step == at && when == operation.Before {
 			once.Do(func() { time.Sleep(35 * time.Minute) }) // virtual: the migration takes effect
 		}
 	}
-	l.startController()
-	defer l.kill()
-	l.abandonMigration(sim.Fault{Kind: sim.Late, After: 30 * time.Minute, Times: 9})
-	l.wantInstances(0)
-	l.apply()
-	if in := l.rec.State().Instances.Len(); in != l.runningTotal() {
-		t.Fatalf("%d instances are recorded, %d guests run\n%s", in, l.runningTotal(), l.dump())
+	f.startController()
+	defer f.kill()
+	f.abandonMigration(sim.Fault{Kind: sim.Late, After: 30 * time.Minute, Times: 9})
+	f.wantInstances(0)
+	f.apply()
+	if in := f.rec.State().Instances.Len(); in != f.runningTotal() {
+		t.Fatalf("%d instances are recorded, %d guests run\n%s", in, f.runningTotal(), f.dump())
 	}
-	if err := l.c.Housekeeping(t.Context()); err != nil {
+	if err := f.c.Housekeeping(t.Context()); err != nil {
 		t.Error(err)
 	}
-	l.apply()
-	l.checkPlanEmpty()
-	if l.runningTotal() != 0 {
-		t.Errorf("%d guests run, want none\n%s", l.runningTotal(), l.dump())
+	f.apply()
+	f.checkPlanEmpty()
+	if f.runningTotal() != 0 {
+		t.Errorf("%d guests run, want none\n%s", f.runningTotal(), f.dump())
 	}
 }
 
@@ -167,42 +167,42 @@ func terminateWhileItMoves(t *testing.T, at string, shared bool) {
 func TestColdMoveUndoneTooLate(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, shared)
-			l.startController()
-			l.setMode(2, spec.ModeDrain)
-			l.wantInstances(1)
-			l.apply()
-			l.setPower(spec.Stopped)
-			l.apply()
-			in, _ := l.vm(0)
+			f := newFleet(t, 2, shared)
+			f.startController()
+			f.setMode(2, spec.ModeDrain)
+			f.wantInstances(1)
+			f.apply()
+			f.setPower(spec.Stopped)
+			f.apply()
+			in, _ := f.vm(0)
 			reached := make(chan struct{})
-			l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+			f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 				if step == "moved" && when == operation.Before {
-					if err := l.openHost(1).UndefineDomain(t.Context(), in.UUID); err != nil {
+					if err := f.openHost(1).UndefineDomain(t.Context(), in.UUID); err != nil {
 						t.Error(err)
 					}
-					l.stop()
+					f.stop()
 					close(reached)
 				}
 			}
-			l.kill()
-			l.startController()
-			l.setMode(2, spec.ModeActive)
-			l.setMode(1, spec.ModeDrain)
-			l.approve()
+			f.kill()
+			f.startController()
+			f.setMode(2, spec.ModeActive)
+			f.setMode(1, spec.ModeDrain)
+			f.approve()
 			<-reached
-			l.kill()
-			l.opts.Trace = nil
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SetClaim", Host: "kvm2", Times: 1})
-			l.startController()
-			defer l.kill()
-			l.apply()
+			f.kill()
+			f.opts.Trace = nil
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SetClaim", Host: "kvm2", Times: 1})
+			f.startController()
+			defer f.kill()
+			f.apply()
 			time.Sleep(10 * time.Minute)
-			l.apply()
-			l.checkPlanEmpty()
-			l.checkDisksKept()
-			if in, host := l.vm(0); in.Phase != state.Active || host != 2 {
-				t.Errorf("%s on kvm%d, want it active on kvm2\n%s", in.Phase, host, l.dump())
+			f.apply()
+			f.checkPlanEmpty()
+			f.checkDisksKept()
+			if in, host := f.vm(0); in.Phase != state.Active || host != 2 {
+				t.Errorf("%s on kvm%d, want it active on kvm2\n%s", in.Phase, host, f.dump())
 			}
 		})
 	}
@@ -211,150 +211,105 @@ func TestColdMoveUndoneTooLate(t *testing.T) {
 // TestTerminateBesideADeadHost: if the destination of a guest's abandoned migration is dead, the guest isn't terminated
 // until that host is declared off.
 func TestTerminateBesideADeadHost(t *testing.T) {
-	for name, say := range map[string]func(l *lab){
-		"fenced": func(l *lab) {
-			l.setMode(2, spec.ModeFenced)
-			l.approve()
+	for name, say := range map[string]func(f *fleet){
+		"fenced": func(f *fleet) {
+			f.setMode(2, spec.ModeFenced)
+			f.approve()
 		},
-		"gone": func(l *lab) { l.declareHostGone("host.kvm2") },
-		"gone from the spec": func(l *lab) {
-			l.spec.Hosts = l.spec.Hosts[:1]
-			l.approve()
+		"gone": func(f *fleet) { f.declareHostGone("host.kvm2") },
+		"gone from the spec": func(f *fleet) {
+			f.spec.Hosts = f.spec.Hosts[:1]
+			f.approve()
 			time.Sleep(10 * time.Minute) // virtual
-			if op := l.lastOperation(state.Terminate); op.Phase.Final() {
-				l.t.Fatalf("it is %s while it may run on kvm2", op.Phase)
+			if op := f.lastOperation(state.Terminate); op.Phase.Final() {
+				f.t.Fatalf("it is %s while it may run on kvm2", op.Phase)
 			}
-			l.declareHostGone("host.kvm2")
+			f.declareHostGone("host.kvm2")
 		},
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { terminateWithDeadHost(t, say) }) })
 	}
 }
 
-func terminateWithDeadHost(t *testing.T, say func(*lab)) {
-	l := newLab(t, 2, true)
-	l.startController()
-	defer l.kill()
-	l.abandonMigration(sim.Fault{Kind: sim.Fail})
-	l.world.SetCondition("kvm2", sim.Cut)
-	l.wantInstances(0)
-	l.apply()
+func terminateWithDeadHost(t *testing.T, say func(*fleet)) {
+	f := newFleet(t, 2, true)
+	f.startController()
+	defer f.kill()
+	f.abandonMigration(sim.Fault{Kind: sim.Fail})
+	f.world.SetCondition("kvm2", sim.Cut)
+	f.wantInstances(0)
+	f.apply()
 	time.Sleep(10 * time.Minute)
-	if got := l.lastOperation(state.Terminate).Phase; got.Final() {
+	if got := f.lastOperation(state.Terminate).Phase; got.Final() {
 		t.Fatalf("it is %s while it may run on kvm2", got)
 	}
-	say(l)
+	say(f)
 	time.Sleep(10 * time.Minute)
-	if got := l.lastOperation(state.Terminate); got.Phase != state.Done || l.rec.State().Instances.Len() != 0 ||
-		l.runningTotal() != 0 {
-		t.Errorf("it is %s: %s\n%s", got.Phase, got.Error, l.dump())
+	if got := f.lastOperation(state.Terminate); got.Phase != state.Done || f.rec.State().Instances.Len() != 0 ||
+		f.runningTotal() != 0 {
+		t.Errorf("it is %s: %s\n%s", got.Phase, got.Error, f.dump())
 	}
-	l.apply()
-	if p := l.plan(); !p.Empty() {
-		t.Errorf("something waits for the dead host still: %+v\n%s", p.Operations, l.dump())
+	f.apply()
+	if p := f.plan(); !p.Empty() {
+		t.Errorf("something waits for the dead host still: %+v\n%s", p.Operations, f.dump())
 	}
 }
 
 // abandonMigration puts a guest on kvm1 and makes its migration to kvm2 fail with the given fault.
-func (l *lab) abandonMigration(how sim.Fault) {
-	l.t.Helper()
-	for n := range l.spec.Hosts[1:] {
-		l.setMode(n+2, spec.ModeDrain)
+func (f *fleet) abandonMigration(how sim.Fault) {
+	f.t.Helper()
+	for n := range f.spec.Hosts[1:] {
+		f.setMode(n+2, spec.ModeDrain)
 	}
-	l.wantInstances(1)
-	l.apply()
-	l.failMigration(how)
+	f.wantInstances(1)
+	f.apply()
+	f.failMigration(how)
 }
 
 // failMigration drains kvm1 to kvm2 with the given fault, and then withdraws the drain.
-func (l *lab) failMigration(how sim.Fault) {
-	l.t.Helper()
+func (f *fleet) failMigration(how sim.Fault) {
+	f.t.Helper()
 	how.Method, how.Host = "Migrate", "kvm1"
-	l.world.Inject(how)
-	l.setMode(1, spec.ModeDrain)
-	l.setMode(2, spec.ModeActive)
-	l.apply()
-	l.world.ClearFaults("*")
-	l.setMode(1, spec.ModeActive)
-}
-
-// lastOperation returns the newest operation with an action.
-func (l *lab) lastOperation(action state.Action) *state.Operation {
-	l.t.Helper()
-	var last *state.Operation
-	for _, op := range l.rec.State().Operations.All() {
-		if op.Action == action && (last == nil || state.CompareIDs(op.ID, last.ID) > 0) {
-			last = op
-		}
-	}
-	if last == nil {
-		l.t.Fatalf("there was no %s\n%s", action, l.dump())
-	}
-	return last
-}
-
-// declareHostGone says in a takeover that a host which doesn't answer is off for good.
-func (l *lab) declareHostGone(host spec.Address) {
-	l.t.Helper()
-	wanted := l.copySpec()
-	if err := l.c.Takeover(l.t.Context(), &wanted, []spec.Address{host}, "test"); err != nil {
-		l.t.Fatal(err)
-	}
+	f.world.Inject(how)
+	f.setMode(1, spec.ModeDrain)
+	f.setMode(2, spec.ModeActive)
+	f.apply()
+	f.world.ClearFaults("*")
+	f.setMode(1, spec.ModeActive)
 }
 
 // TestTerminateBesideAnyDeadHost: a dead host doesn't block a terminate if it is only a former host, or the destination
 // of a migration that never started.
 func TestTerminateBesideAnyDeadHost(t *testing.T) {
-	for name, before := range map[string]func(l *lab){
-		"it was there": func(l *lab) { l.apply() },
-		"it never set out": func(l *lab) {
-			l.withdrawn()
+	for name, before := range map[string]func(f *fleet){
+		"it was there": func(f *fleet) { f.apply() },
+		"it never set out": func(f *fleet) {
+			f.withdrawn()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 2, true)
-				l.startController()
-				defer func() { l.kill() }()
-				l.setMode(2, spec.ModeDrain)
-				l.wantInstances(1)
-				l.apply()
-				l.setMode(2, spec.ModeActive)
-				l.setMode(1, spec.ModeDrain)
-				before(l)
-				l.setMode(1, spec.ModeActive)
-				l.setMode(2, spec.ModeDrain)
-				l.apply()
-				l.world.SetCondition("kvm2", sim.Cut)
-				l.wantInstances(0)
-				l.apply()
-				if st := l.rec.State(); st.Instances.Len() != 0 || l.runningTotal() != 0 {
-					t.Errorf("%d instances, %d guests\n%s", st.Instances.Len(), l.runningTotal(), l.dump())
+				f := newFleet(t, 2, true)
+				f.startController()
+				defer func() { f.kill() }()
+				f.setMode(2, spec.ModeDrain)
+				f.wantInstances(1)
+				f.apply()
+				f.setMode(2, spec.ModeActive)
+				f.setMode(1, spec.ModeDrain)
+				before(f)
+				f.setMode(1, spec.ModeActive)
+				f.setMode(2, spec.ModeDrain)
+				f.apply()
+				f.world.SetCondition("kvm2", sim.Cut)
+				f.wantInstances(0)
+				f.apply()
+				if st := f.rec.State(); st.Instances.Len() != 0 || f.runningTotal() != 0 {
+					t.Errorf("%d instances, %d guests\n%s", st.Instances.Len(), f.runningTotal(), f.dump())
 				}
 			})
 		})
 	}
-}
-
-// migrateByHand live-migrates a guest outside the controller, as virsh would.
-func (l *lab) migrateByHand(in *state.Instance, from, to int) {
-	l.t.Helper()
-	ctx := l.t.Context()
-	for _, d := range l.world.Truth().Domains {
-		if d.UUID != in.UUID || d.Host != fmt.Sprintf("kvm%d", from) {
-			continue
-		}
-		for _, err := range []error{
-			l.openHost(from).DestroyDomain(ctx, in.UUID), l.openHost(from).UndefineDomain(ctx, in.UUID),
-			l.openHost(to).DefineDomain(ctx, d.Definition), l.openHost(to).StartDomain(ctx, in.UUID),
-		} {
-			if err != nil {
-				l.t.Fatal(err)
-			}
-		}
-		return
-	}
-	l.t.Fatalf("it isn't on kvm%d\n%s", from, l.dump())
 }
 
 // TestMovedByHandAfterAMigration: a guest is moved by hand to the destination of a recent migration. This isn't
@@ -364,45 +319,45 @@ func TestMovedByHandAfterAMigration(t *testing.T) {
 	for _, redefined := range []bool{true, false} {
 		t.Run(fmt.Sprintf("redefined before=%t", redefined), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, true)
-				l.startController()
-				defer l.kill()
-				l.setMode(2, spec.ModeDrain)
-				l.setMode(3, spec.ModeDrain)
-				l.wantInstances(1)
-				l.apply()
+				f := newFleet(t, 3, true)
+				f.startController()
+				defer f.kill()
+				f.setMode(2, spec.ModeDrain)
+				f.setMode(3, spec.ModeDrain)
+				f.wantInstances(1)
+				f.apply()
 				if redefined {
-					in, _ := l.vm(0)
-					l.edit(1, in.UUID)
-					l.apply()
+					in, _ := f.vm(0)
+					f.edit(1, in.UUID)
+					f.apply()
 				}
-				failedMove(l)
-				in, _ := l.vm(0)
-				l.migrateByHand(in, 1, 2)
-				refusesToAdopt(l)
+				failedMove(f)
+				in, _ := f.vm(0)
+				f.migrateByHand(in, 1, 2)
+				refusesToAdopt(f)
 			})
 		})
 	}
 }
 
 // failedMove lets a migration from kvm1 to kvm2 fail.
-func failedMove(l *lab) {
-	l.t.Helper()
-	l.failMigration(sim.Fault{Kind: sim.Fail})
-	l.apply()
-	if _, host := l.vm(0); host != 1 {
-		l.t.Fatalf("it went: the test tests nothing\n%s", l.dump())
+func failedMove(f *fleet) {
+	f.t.Helper()
+	f.failMigration(sim.Fault{Kind: sim.Fail})
+	f.apply()
+	if _, host := f.vm(0); host != 1 {
+		f.t.Fatalf("it went: the test tests nothing\n%s", f.dump())
 	}
 }
 
 // refusesToAdopt fails the test if housekeeping records a guest on another host.
-func refusesToAdopt(l *lab) {
-	l.t.Helper()
-	if err := l.c.Housekeeping(l.t.Context()); err != nil {
-		l.t.Error(err)
+func refusesToAdopt(f *fleet) {
+	f.t.Helper()
+	if err := f.c.Housekeeping(f.t.Context()); err != nil {
+		f.t.Error(err)
 	}
-	if _, host := l.vm(0); host != 1 {
-		l.t.Errorf("it was recorded on kvm%d unasked\n%s", host, l.dump())
+	if _, host := f.vm(0); host != 1 {
+		f.t.Errorf("it was recorded on kvm%d unasked\n%s", host, f.dump())
 	}
 }
 
@@ -412,39 +367,39 @@ func TestDoubtfulIsNotAdopted(t *testing.T) {
 	for _, doubt := range []string{"none", "another has it", "one is silent"} {
 		t.Run(doubt, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, true)
-				l.startController()
-				defer l.kill()
-				l.setMode(2, spec.ModeDrain)
-				l.setMode(3, spec.ModeDrain)
-				l.wantInstances(1)
-				l.apply()
-				failedMove(l)
+				f := newFleet(t, 3, true)
+				f.startController()
+				defer f.kill()
+				f.setMode(2, spec.ModeDrain)
+				f.setMode(3, spec.ModeDrain)
+				f.wantInstances(1)
+				f.apply()
+				failedMove(f)
 				time.Sleep(time.Minute)
-				in, _ := l.vm(0)
-				l.edit(1, in.UUID)
-				l.apply() // that raises the record's generation
-				in, _ = l.vm(0)
+				in, _ := f.vm(0)
+				f.edit(1, in.UUID)
+				f.apply() // that raises the record's generation
+				in, _ = f.vm(0)
 				switch doubt {
 				case "another has it":
-					for _, d := range l.world.Truth().Domains {
-						if err := l.openHost(3).DefineDomain(t.Context(), d.Definition); err != nil {
+					for _, d := range f.world.Truth().Domains {
+						if err := f.openHost(3).DefineDomain(t.Context(), d.Definition); err != nil {
 							t.Fatal(err)
 						}
 					}
 				case "one is silent":
-					l.world.SetCondition("kvm3", sim.Cut)
+					f.world.SetCondition("kvm3", sim.Cut)
 				}
-				l.migrateByHand(in, 1, 2)
+				f.migrateByHand(in, 1, 2)
 				if doubt != "none" {
-					refusesToAdopt(l)
+					refusesToAdopt(f)
 					return
 				}
-				if err := l.c.Housekeeping(t.Context()); err != nil {
+				if err := f.c.Housekeeping(t.Context()); err != nil {
 					t.Error(err)
 				}
-				if _, host := l.vm(0); host != 2 {
-					t.Errorf("it isn't recorded where it is\n%s", l.dump())
+				if _, host := f.vm(0); host != 2 {
+					t.Errorf("it isn't recorded where it is\n%s", f.dump())
 				}
 			})
 		})
@@ -454,24 +409,24 @@ func TestDoubtfulIsNotAdopted(t *testing.T) {
 // A domain may be missing because an abandoned migration has moved it, with its disks, to a host that is silent now.
 func TestMissingDomainWaitsForAnAbandonedDestination(t *testing.T) {
 	for _, planned := range []bool{false, true} {
-		inLab(t, func(t *testing.T, l *lab) {
-			l.abandonMigration(sim.Fault{Kind: sim.Fail})
-			l.loseDomains()
-			silence := func() { l.world.SetCondition("kvm2", sim.Cut) }
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.abandonMigration(sim.Fault{Kind: sim.Fail})
+			f.loseDomains()
+			silence := func() { f.world.SetCondition("kvm2", sim.Cut) }
 			if planned {
-				l.approveThen(silence)
-			} else if silence(); !strings.Contains(fmt.Sprint(l.plan().Warnings), "may be on kvm2") {
-				t.Errorf("the plan: %+v", l.plan())
+				f.approveThen(silence)
+			} else if silence(); !strings.Contains(fmt.Sprint(f.plan().Warnings), "may be on kvm2") {
+				t.Errorf("the plan: %+v", f.plan())
 			}
 			time.Sleep(10 * time.Minute)
-			if l.runningTotal() > 0 {
-				t.Errorf("planned=%t: it runs on what may be its old disks\n%s", planned, l.dump())
+			if f.runningTotal() > 0 {
+				t.Errorf("planned=%t: it runs on what may be its old disks\n%s", planned, f.dump())
 			}
-			l.world.SetCondition("kvm2", sim.Up)
+			f.world.SetCondition("kvm2", sim.Up)
 			time.Sleep(10 * time.Minute)
-			l.apply()
-			if l.runningByHost()["kvm1"] != 1 {
-				t.Errorf("planned=%t: it isn't restored\n%s", planned, l.dump())
+			f.apply()
+			if f.runningByHost()["kvm1"] != 1 {
+				t.Errorf("planned=%t: it isn't restored\n%s", planned, f.dump())
 			}
 		})
 	}
@@ -480,42 +435,42 @@ func TestMissingDomainWaitsForAnAbandonedDestination(t *testing.T) {
 // A definition that reached the destination of an abandoned migration late has the higher generation, and no disks.
 func TestTakeoverIgnoresALateDefinition(t *testing.T) {
 	for _, source := range []sim.Condition{sim.Up, sim.Cut, "without the domain"} {
-		inLab(t, func(t *testing.T, l *lab) {
-			l.abandonMigration(sim.Fault{Kind: sim.Fail})
-			in, _ := l.vm(0)
-			l.must(l.openHost(1).DestroyDomain(t.Context(), in.UUID))
-			late, moved := l.definitionOf(in.UUID), *in
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.abandonMigration(sim.Fault{Kind: sim.Fail})
+			in, _ := f.vm(0)
+			f.must(f.openHost(1).DestroyDomain(t.Context(), in.UUID))
+			late, moved := f.definitionOf(in.UUID), *in
 			moved.Host, moved.Generation = "host.kvm2", in.Generation+1
 			var err error
-			late.Stamp, err = operation.Stamp(l.rec.State(), &moved, "test")
-			l.must(err)
-			l.must(l.openHost(2).DefineDomain(t.Context(), late))
+			late.Stamp, err = operation.Stamp(f.rec.State(), &moved, "test")
+			f.must(err)
+			f.must(f.openHost(2).DefineDomain(t.Context(), late))
 			if source == "without the domain" {
-				l.must(l.openHost(1).UndefineDomain(t.Context(), in.UUID))
+				f.must(f.openHost(1).UndefineDomain(t.Context(), in.UUID))
 			} else {
-				l.world.SetCondition("kvm1", source)
+				f.world.SetCondition("kvm1", source)
 			}
-			_ = l.c.Takeover(t.Context(), &l.spec, nil, "test") // It fails for a silent host.
-			l.world.SetCondition("kvm1", sim.Up)
-			l.must(l.c.Takeover(t.Context(), &l.spec, nil, "test"))
-			l.apply()
-			l.passDays(1)
-			l.checkPlanEmpty()
-			if l.runningByHost()["kvm1"] != 1 {
-				t.Errorf("%s: guests run on %v\n%s", source, l.runningByHost(), l.dump())
+			_ = f.c.Takeover(t.Context(), &f.spec, nil, "test") // It fails for a silent host.
+			f.world.SetCondition("kvm1", sim.Up)
+			f.must(f.c.Takeover(t.Context(), &f.spec, nil, "test"))
+			f.apply()
+			f.passDays(1)
+			f.checkPlanEmpty()
+			if f.runningByHost()["kvm1"] != 1 {
+				t.Errorf("%s: guests run on %v\n%s", source, f.runningByHost(), f.dump())
 			}
 		})
 	}
 }
 
 func TestResumedRestoreKeepsItsGuestRunning(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.abandonMigration(sim.Fault{Kind: sim.Fail})
-		l.loseDomains()
-		l.interruptBefore("verify")
-		l.world.SetCondition("kvm2", sim.Cut)
-		if l.resumeWork(); l.runningByHost()["kvm1"] != 1 {
-			t.Errorf("it was cut off\n%s", l.dump())
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.abandonMigration(sim.Fault{Kind: sim.Fail})
+		f.loseDomains()
+		f.interruptBefore("verify")
+		f.world.SetCondition("kvm2", sim.Cut)
+		if f.resumeWork(); f.runningByHost()["kvm1"] != 1 {
+			t.Errorf("it was cut off\n%s", f.dump())
 		}
 	})
 }

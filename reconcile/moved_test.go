@@ -3,7 +3,6 @@ package reconcile_test
 import (
 	"bytes"
 	"context"
-	"path"
 	"strings"
 	"sync"
 	"testing"
@@ -15,57 +14,41 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// configDrive returns the name and the content of the config drive that a host has.
-func (l *lab) configDrive(host string) (name string, content []byte) {
-	l.t.Helper()
-	for _, d := range l.world.Truth().Disks {
-		if d.Host == host && strings.Contains(d.Path, "-config-") {
-			name = path.Base(d.Path)
-		}
-	}
-	var b bytes.Buffer
-	if err := l.world.OpenDirect(host).DownloadVolume(context.Background(), hypervisor.Pool{Path: "/srv/vms"}, name, &b,
-		nil); err != nil {
-		l.t.Error(err)
-	}
-	return name, b.Bytes()
-}
-
 // TestConfigDriveIsWhole: a config drive left half-written by a killed controller is rewritten before the source's copy
 // is deleted.
 func TestConfigDriveIsWhole(t *testing.T) {
 	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 		t.Run(string(power), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 2, false)
+				f := newFleet(t, 2, false)
 				var once sync.Once
-				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+				f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if op.Action == state.Migrate && step == "clean" && when == operation.Before {
 						once.Do(func() {
-							name, whole := l.configDrive("kvm2")
+							name, whole := f.configDrive("kvm2")
 							half := bytes.NewReader(make([]byte, len(whole)))
-							if err := l.world.OpenDirect("kvm2").UploadVolume(t.Context(),
+							if err := f.world.OpenDirect("kvm2").UploadVolume(t.Context(),
 								hypervisor.Pool{Path: "/srv/vms"}, name, half, half.Size(), nil); err != nil {
 								t.Error(err)
 							}
 						})
 					}
 				}
-				l.startController()
-				defer l.kill()
-				l.setMode(2, spec.ModeDrain)
-				l.wantInstances(1)
-				l.spec.Instances[0].State = power
-				l.apply()
-				_, want := l.configDrive("kvm1")
-				l.setMode(2, spec.ModeActive)
-				l.setMode(1, spec.ModeDrain)
-				l.apply()
-				if _, got := l.configDrive("kvm2"); !bytes.Equal(got, want) || len(want) == 0 {
+				f.startController()
+				defer f.kill()
+				f.setMode(2, spec.ModeDrain)
+				f.wantInstances(1)
+				f.spec.Instances[0].State = power
+				f.apply()
+				_, want := f.configDrive("kvm1")
+				f.setMode(2, spec.ModeActive)
+				f.setMode(1, spec.ModeDrain)
+				f.apply()
+				if _, got := f.configDrive("kvm2"); !bytes.Equal(got, want) || len(want) == 0 {
 					t.Errorf("its config drive has %d bytes that differ from the %d of the source's",
 						len(got), len(want))
 				}
-				l.checkConverged()
+				f.checkConverged()
 			})
 		})
 	}
@@ -88,35 +71,35 @@ func (f *fetchCounter) EnsureImage(
 // host and nothing is fetched.
 func TestAnotherImageIsNotFetched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		images := &fetchCounter{Images: l.opts.Images}
-		l.opts.Images = images
-		l.startController()
-		defer l.kill()
-		l.setMode(2, spec.ModeDrain)
-		l.wantInstances(1)
-		l.spec.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
-		l.apply()
+		f := newFleet(t, 2, false)
+		images := &fetchCounter{Images: f.opts.Images}
+		f.opts.Images = images
+		f.startController()
+		defer f.kill()
+		f.setMode(2, spec.ModeDrain)
+		f.wantInstances(1)
+		f.spec.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
+		f.apply()
 		if images.n != 1 {
 			t.Errorf("%d images were fetched to create one guest", images.n)
 		}
-		l.spec.Images = []spec.Image{l.spec.Images[0]}
-		l.spec.Images[0].Checksum = "sha256:" + strings.Repeat("1", 64)
-		l.setMode(2, spec.ModeActive)
-		l.setMode(1, spec.ModeDrain)
-		l.apply() // it doesn't move: the simulation keeps no content that could be copied from kvm1
+		f.spec.Images = []spec.Image{f.spec.Images[0]}
+		f.spec.Images[0].Checksum = "sha256:" + strings.Repeat("1", 64)
+		f.setMode(2, spec.ModeActive)
+		f.setMode(1, spec.ModeDrain)
+		f.apply() // it doesn't move: the simulation keeps no content that could be copied from kvm1
 		if images.n != 1 {
 			t.Errorf("%d images were fetched that don't have its content", images.n-1)
 		}
 		var moves []*state.Operation
-		for _, op := range l.rec.State().Operations.All() {
+		for _, op := range f.rec.State().Operations.All() {
 			if op.Action == state.Migrate && op.From == "host.kvm1" {
 				moves = append(moves, op)
 			}
 		}
 		if len(moves) != 1 || moves[0].Started.IsZero() || moves[0].Phase != state.Failed ||
 			!strings.Contains(moves[0].Error, "DownloadVolume: volume "+debianFile+".qcow2") {
-			t.Errorf("it wasn't tried to copy what its disk stands on\n%s", l.dump())
+			t.Errorf("it wasn't tried to copy what its disk stands on\n%s", f.dump())
 		}
 	})
 }

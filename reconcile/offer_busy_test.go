@@ -18,45 +18,45 @@ import (
 
 var sealedData = spec.Secret{HMAC: []byte("new"), Sealed: []byte("new")}
 
-// offerCommit offers the lab's spec as a commit of a followed branch.
-func (l *lab) offerCommit(commit string, auto planner.AutoApply) driftcontrol.Decision {
-	l.t.Helper()
-	wanted := l.copySpec()
-	out, err := l.c.Offer(l.t.Context(), driftcontrol.Offer{
+// offerCommit offers the fleet's spec as a commit of a followed branch.
+func (f *fleet) offerCommit(commit string, auto planner.AutoApply) driftcontrol.Decision {
+	f.t.Helper()
+	wanted := f.copySpec()
+	out, err := f.c.Offer(f.t.Context(), driftcontrol.Offer{
 		Spec: &wanted, By: "test", Folder: "main", Commit: commit,
 		Review: func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 			return &state.Provenance{Source: "main", Branch: "main"}, nil
 		},
 	}, planner.Policy{Auto: auto})
 	if err != nil {
-		l.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return out
 }
 
 // An edit of guests that are being moved is judged as if they were idle, however often it is offered.
 func TestEditsOfBusyGuestsCount(t *testing.T) {
-	both := func(edit func(*spec.Instance)) func(*lab, []int) {
-		return func(l *lab, moving []int) {
+	both := func(edit func(*spec.Instance)) func(*fleet, []int) {
+		return func(f *fleet, moving []int) {
 			for _, i := range moving {
-				edit(&l.spec.Instances[i])
+				edit(&f.spec.Instances[i])
 			}
 		}
 	}
-	remove := func(l *lab, moving []int) {
+	remove := func(f *fleet, moving []int) {
 		for _, i := range slices.Backward(moving) {
-			l.spec.Instances = slices.Delete(l.spec.Instances, i, i+1)
+			f.spec.Instances = slices.Delete(f.spec.Instances, i, i+1)
 		}
 	}
 	rebuild := both(func(in *spec.Instance) { in.UserData, in.UserDataRebuildOnChange = sealedData, true })
-	resize := func(l *lab, moving []int) {
-		big := l.spec.Flavors[0]
+	resize := func(f *fleet, moving []int) {
+		big := f.spec.Flavors[0]
 		big.Address, big.Name, big.VCPUs = "flavor.big", "big", big.VCPUs+1
-		l.spec.Flavors = append(slices.Clone(l.spec.Flavors), big)
-		both(func(in *spec.Instance) { in.Flavor = big.Address })(l, moving)
+		f.spec.Flavors = append(slices.Clone(f.spec.Flavors), big)
+		both(func(in *spec.Instance) { in.Flavor = big.Address })(f, moving)
 	}
 	for name, c := range map[string]struct {
-		edit func(*lab, []int)
+		edit func(*fleet, []int)
 		auto planner.AutoApply
 		why  string
 	}{
@@ -70,25 +70,25 @@ func TestEditsOfBusyGuestsCount(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 2, true)
-				l.opts.Trace = func(state.Operation, string, operation.TracePoint) { time.Sleep(time.Second) }
-				l.startController()
-				defer l.kill()
-				l.wantInstances(4)
-				l.apply()
+				f := newFleet(t, 2, true)
+				f.opts.Trace = func(state.Operation, string, operation.TracePoint) { time.Sleep(time.Second) }
+				f.startController()
+				defer f.kill()
+				f.wantInstances(4)
+				f.apply()
 				var moving []int
-				for i := range l.spec.Instances {
-					in, _ := l.rec.State().Instances.Get(string(l.spec.Instances[i].Address))
+				for i := range f.spec.Instances {
+					in, _ := f.rec.State().Instances.Get(string(f.spec.Instances[i].Address))
 					if in.Host == "host.kvm1" {
 						moving = append(moving, i)
 					}
 				}
-				l.setMode(1, spec.ModeDrain)
-				l.offerCommit("drain", c.auto)
+				f.setMode(1, spec.ModeDrain)
+				f.offerCommit("drain", c.auto)
 				time.Sleep(time.Second)
-				c.edit(l, moving)
+				c.edit(f, moving)
 				for _, commit := range []string{"edit", "readme"} {
-					out := l.offerCommit(commit, c.auto)
+					out := f.offerCommit(commit, c.auto)
 					why := strings.Join(out.WaitReasons, "; ")
 					if (out.Waiting == "") != (c.why == "") || !strings.Contains(why, c.why) ||
 						c.why != "" && len(out.Plan.Deferred()) != 2 {
@@ -97,8 +97,8 @@ func TestEditsOfBusyGuestsCount(t *testing.T) {
 					}
 				}
 				time.Sleep(time.Hour)
-				if on := l.runningByHost(); on["kvm2"] != 4 {
-					t.Errorf("guests on %v\n%s", on, l.dump())
+				if on := f.runningByHost(); on["kvm2"] != 4 {
+					t.Errorf("guests on %v\n%s", on, f.dump())
 				}
 			})
 		})
@@ -108,24 +108,24 @@ func TestEditsOfBusyGuestsCount(t *testing.T) {
 // A commit can give another spec after an upgrade, or on another member.
 func TestCommitInForceHarmsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2)
-		in := &l.spec.Instances[0]
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(2)
+		in := &f.spec.Instances[0]
 		in.UserDataRebuildOnChange = true
-		l.offerCommit("one", planner.AutoAll)
+		f.offerCommit("one", planner.AutoAll)
 		time.Sleep(time.Hour)
 		in.Priority = 1
-		if out := l.offerCommit("one", planner.AutoAll); out.Waiting != "" {
+		if out := f.offerCommit("one", planner.AutoAll); out.Waiting != "" {
 			t.Errorf("a harmless difference waits: %q", out.WaitReasons)
 		}
 		in.UserData = sealedData
-		out := l.offerCommit("one", planner.AutoAll)
+		out := f.offerCommit("one", planner.AutoAll)
 		if !strings.Contains(strings.Join(out.WaitReasons, ""), "in force") {
 			t.Errorf("the rebuild doesn't wait: %+v", out)
 		}
-		if out := l.offerCommit("two", planner.AutoAll); out.Waiting != "" {
+		if out := f.offerCommit("two", planner.AutoAll); out.Waiting != "" {
 			t.Errorf("a new commit waits: %q", out.WaitReasons)
 		}
 	})
@@ -133,23 +133,23 @@ func TestCommitInForceHarmsNothing(t *testing.T) {
 
 func TestSameCommitUndoesNoOverride(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2)
-		l.offerCommit("one", planner.AutoAll)
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(2)
+		f.offerCommit("one", planner.AutoAll)
 		time.Sleep(time.Hour)
-		l.spec.Instances[0].Priority = 1
-		if _, err := l.c.Offer(t.Context(), driftcontrol.Offer{
-			Spec: new(l.copySpec()), By: "ann", Folder: "/home/ann",
+		f.spec.Instances[0].Priority = 1
+		if _, err := f.c.Offer(t.Context(), driftcontrol.Offer{
+			Spec: new(f.copySpec()), By: "ann", Folder: "/home/ann",
 			Review: func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 				return &state.Provenance{Over: "main"}, nil
 			},
 		}, planner.Policy{}); err != nil {
 			t.Fatal(err)
 		}
-		l.spec.Instances[0].Priority = 2
-		out := l.offerCommit("one", planner.AutoAll)
+		f.spec.Instances[0].Priority = 2
+		out := f.offerCommit("one", planner.AutoAll)
 		if !strings.Contains(strings.Join(out.WaitReasons, ""), "by ann") {
 			t.Errorf("the override is taken back: %+v", out)
 		}
@@ -160,18 +160,18 @@ func TestSameCommitUndoesNoOverride(t *testing.T) {
 func TestOfferThatSealsAPassword(t *testing.T) {
 	for role, waits := range map[string]bool{"web": false, "db": true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, true)
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			in, saved := &l.spec.Instances[0], time.Now()
+			f := newFleet(t, 2, true)
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			in, saved := &f.spec.Instances[0], time.Now()
 			in.Metadata = map[string]string{"role": "web", spec.AdminPassKey: "secret"}
 			time.Sleep(time.Minute)
-			l.apply()
-			wanted := l.copySpec()
+			f.apply()
+			wanted := f.copySpec()
 			in = &wanted.Instances[0]
 			in.Metadata, in.AdminPass = map[string]string{"role": role}, sealedData
-			out, err := l.c.Offer(t.Context(),
+			out, err := f.c.Offer(t.Context(),
 				driftcontrol.Offer{Spec: &wanted, By: "test", Folder: "/srv", Saved: saved}, planner.Policy{})
 			if err != nil || (out.Waiting != "") != waits {
 				t.Errorf("role %s: %+v, %v", role, out, err)

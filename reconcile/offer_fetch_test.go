@@ -49,90 +49,90 @@ func (s *slowDownload) fetch(ctx context.Context, _ spec.Image) (string, error) 
 	}
 }
 
-// downloadLab is a lab whose drift controller has been downloading the image of an offer for a minute.
-type downloadLab struct {
-	*lab
+// downloadFleet is a fleet whose drift controller has been downloading the image of an offer for a minute.
+type downloadFleet struct {
+	*fleet
 	offers   *driftcontrol.SpecQueue
 	download slowDownload
 }
 
-func (l *downloadLab) save() {
-	l.offers.Put(driftcontrol.Offer{Spec: new(l.copySpec()), By: "test", Folder: "/srv/fleet", Saved: time.Now()})
+func (f *downloadFleet) save() {
+	f.offers.Put(driftcontrol.Offer{Spec: new(f.copySpec()), By: "test", Folder: "/srv/fleet", Saved: time.Now()})
 }
 
-func (l *downloadLab) useFirstMirror() {
-	l.spec.Images[0].Location, l.spec.Images[0].Checksum = firstMirror, mirroredDigest
+func (f *downloadFleet) useFirstMirror() {
+	f.spec.Images[0].Location, f.spec.Images[0].Checksum = firstMirror, mirroredDigest
 }
 
-func (l *downloadLab) expect(mirror string, plans int) {
-	l.t.Helper()
-	st := l.rec.State()
+func (f *downloadFleet) expect(mirror string, plans int) {
+	f.t.Helper()
+	st := f.rec.State()
 	if got := st.Desired.Spec.Images[0].Location; got != mirror || st.Plans.Len() != plans {
-		l.t.Errorf("%s is in force with %d pending plans, want %s with %d", got, st.Plans.Len(), mirror, plans)
+		f.t.Errorf("%s is in force with %d pending plans, want %s with %d", got, st.Plans.Len(), mirror, plans)
 		for _, p := range st.Plans.All() {
-			l.t.Logf("%s: %q", p.Summary, p.Why)
+			f.t.Logf("%s: %q", p.Summary, p.Why)
 		}
 	}
 }
 
-func (l *downloadLab) expectNoDownload() {
-	l.t.Helper()
-	if callers, _ := l.download.join(0); callers > 0 {
-		l.t.Error("the download goes on")
+func (f *downloadFleet) expectNoDownload() {
+	f.t.Helper()
+	if callers, _ := f.download.join(0); callers > 0 {
+		f.t.Error("the download goes on")
 	}
 }
 
-var duringDownload = map[string]func(*downloadLab){
-	"a hotfix isn't reverted": func(l *downloadLab) {
-		l.useFirstMirror()
-		l.spec.Instances[0].State = spec.Stopped
-		l.apply()
+var duringDownload = map[string]func(*downloadFleet){
+	"a hotfix isn't reverted": func(f *downloadFleet) {
+		f.useFirstMirror()
+		f.spec.Instances[0].State = spec.Stopped
+		f.apply()
 		time.Sleep(2 * time.Hour)
-		l.expect(firstMirror, 1)
+		f.expect(firstMirror, 1)
 	},
-	"a stricter policy counts": func(l *downloadLab) {
-		l.setSettings(state.Settings{AutoApply: state.ApplyNone})
+	"a stricter policy counts": func(f *downloadFleet) {
+		f.setSettings(state.Settings{AutoApply: state.ApplyNone})
 		time.Sleep(2 * time.Hour)
-		l.expect(firstMirror, 1)
+		f.expect(firstMirror, 1)
 	},
-	"the source is no longer followed": func(l *downloadLab) {
-		l.offers.Clear()
+	"the source is no longer followed": func(f *downloadFleet) {
+		f.offers.Clear()
 		time.Sleep(time.Second)
-		l.expectNoDownload()
+		f.expectNoDownload()
 		time.Sleep(3 * time.Hour)
-		l.expect(firstMirror, 0)
+		f.expect(firstMirror, 0)
 	},
-	"a revert doesn't wait": func(l *downloadLab) {
-		l.useFirstMirror()
-		l.spec.Instances[0].State = spec.Stopped
-		l.save()
-		l.timeUntil(time.Minute, "the stop", func() bool { return l.runningTotal() == 1 })
-		revision := l.rec.State().Revision
+	"a revert doesn't wait": func(f *downloadFleet) {
+		f.useFirstMirror()
+		f.spec.Instances[0].State = spec.Stopped
+		f.save()
+		f.timeUntil(time.Minute, "the stop", func() bool { return f.runningTotal() == 1 })
+		revision := f.rec.State().Revision
 		time.Sleep(10 * time.Minute)
-		l.expectNoDownload()
+		f.expectNoDownload()
 		time.Sleep(2 * time.Hour)
-		if l.expect(firstMirror, 0); l.rec.State().Revision != revision {
-			l.t.Error("the superseded offer was applied")
+		if f.expect(firstMirror, 0); f.rec.State().Revision != revision {
+			f.t.Error("the superseded offer was applied")
 		}
 	},
-	"a drain goes ahead of the image": func(l *downloadLab) {
-		_, host := l.vm(0)
-		l.setMode(host, spec.ModeDrain)
-		l.save()
-		l.timeUntil(5*time.Minute, "the drain", func() bool { _, now := l.vm(0); return now != host })
-		l.expect(firstMirror, 0)
+	"a drain goes ahead of the image": func(f *downloadFleet) {
+		_, host := f.vm(0)
+		f.setMode(host, spec.ModeDrain)
+		f.save()
+		f.timeUntil(5*time.Minute, "the drain", func() bool { _, now := f.vm(0); return now != host })
+		f.expect(firstMirror, 0)
 		time.Sleep(time.Hour)
-		l.expect(secondMirror, 0)
+		f.expect(secondMirror, 0)
 	},
-	"frequent saves don't start it again": func(l *downloadLab) {
+	"frequent saves don't start it again": func(f *downloadFleet) {
 		for range 53 {
-			l.save()
+			f.save()
 			time.Sleep(70 * time.Second) // No save falls on the instant at which the download ends.
-			if l.rec.State().Desired.Spec.Images[0].Location == secondMirror {
+			if f.rec.State().Desired.Spec.Images[0].Location == secondMirror {
 				break
 			}
 		}
-		l.expect(secondMirror, 0)
+		f.expect(secondMirror, 0)
 	},
 }
 
@@ -140,20 +140,20 @@ func TestWhileAnOfferDownloads(t *testing.T) {
 	for name, test := range duringDownload {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := &downloadLab{lab: newLab(t, 2, true), offers: driftcontrol.NewSpecQueue()}
-				l.rec, l.opts.Contents = cluster.NewMemory(state.Real), l.download.fetch
-				l.useFirstMirror()
-				l.wantInstances(2)
-				l.startController()
-				defer l.kill()
-				l.apply()
-				l.setSettings(state.Settings{AutoApply: state.ApplyAll})
-				defer l.startDriftController(driftcontrol.Options{Offers: l.offers})()
+				f := &downloadFleet{fleet: newFleet(t, 2, true), offers: driftcontrol.NewSpecQueue()}
+				f.rec, f.opts.Contents = cluster.NewMemory(state.Real), f.download.fetch
+				f.useFirstMirror()
+				f.wantInstances(2)
+				f.startController()
+				defer f.kill()
+				f.apply()
+				f.setSettings(state.Settings{AutoApply: state.ApplyAll})
+				defer f.startDriftController(driftcontrol.Options{Offers: f.offers})()
 				time.Sleep(time.Minute)
-				l.spec.Images[0].Location, l.spec.Images[0].Checksum = secondMirror, ""
-				l.save()
+				f.spec.Images[0].Location, f.spec.Images[0].Checksum = secondMirror, ""
+				f.save()
 				time.Sleep(time.Minute)
-				test(l)
+				test(f)
 			})
 		})
 	}

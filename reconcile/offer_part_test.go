@@ -20,18 +20,18 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 	for name, less := range map[string]int{"below the cap": 1, "above the cap": 3} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, true)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(9)
-				l.apply()
-				l.wantInstances(9 - less)
-				l.setMode(1, spec.ModeDrain)
-				out := l.offer(planner.Policy{})
+				f := newFleet(t, 3, true)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(9)
+				f.apply()
+				f.wantInstances(9 - less)
+				f.setMode(1, spec.ModeDrain)
+				out := f.offer(planner.Policy{})
 				if out.Waiting == "" || !strings.Contains(strings.Join(out.WaitReasons, "; "), "terminated") {
 					t.Errorf("the termination doesn't wait: %+v", out)
 				}
-				st := l.rec.State()
+				st := f.rec.State()
 				if drains := st.Desired.Spec.Hosts[0].Mode == spec.ModeDrain; !drains ||
 					len(st.Desired.Spec.Instances) != 9 {
 					t.Errorf("drains: %v; %d instances are wanted, want 9", drains, len(st.Desired.Spec.Instances))
@@ -44,25 +44,25 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 // A drain and its undo go ahead of a plan that is above the cap, which can be approved afterwards.
 func TestModesGoAheadOfWhatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, save := watchedLab(t)
-		l.setSettings(state.Settings{})
-		l.wantInstances(2)
+		f, save := watchedFleet(t)
+		f.setSettings(state.Settings{})
+		f.wantInstances(2)
 		for _, mode := range []spec.Mode{spec.ModeActive, spec.ModeDrain, spec.ModeActive} {
-			l.setMode(1, mode)
+			f.setMode(1, mode)
 			save()
 			time.Sleep(10 * time.Minute)
-			if got := l.rec.State().Desired.Spec.Hosts[0].Mode; got != mode {
+			if got := f.rec.State().Desired.Spec.Hosts[0].Mode; got != mode {
 				t.Fatalf("the mode is %q, want %q", got, mode)
 			}
-			if on := l.runningByHost(); l.runningTotal() != 4 || mode == spec.ModeDrain && on["kvm1"] > 0 {
+			if on := f.runningByHost(); f.runningTotal() != 4 || mode == spec.ModeDrain && on["kvm1"] > 0 {
 				t.Fatalf("mode %s: guests on %v", mode, on)
 			}
-			l.expectAttention("2 of 4 instances would change, and the limit is 1")
+			f.expectAttention("2 of 4 instances would change, and the limit is 1")
 		}
-		l.approvePending()
+		f.approvePending()
 		time.Sleep(10 * time.Minute)
-		if l.expectAttention(); l.runningTotal() != 2 {
-			t.Errorf("%d guests after the approval\n%s", l.runningTotal(), l.dump())
+		if f.expectAttention(); f.runningTotal() != 2 {
+			t.Errorf("%d guests after the approval\n%s", f.runningTotal(), f.dump())
 		}
 	})
 }
@@ -72,25 +72,25 @@ func TestModesGoAheadOfWhatWaits(t *testing.T) {
 func TestMergedDrainEmptiesItsHost(t *testing.T) {
 	for _, c := range []struct{ guests, left int }{{12, 2}, {4, 2}} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, true)
-			l.spec.Migration.ParallelTotal = 1
-			l.opts.Trace = func(state.Operation, string, operation.TracePoint) { time.Sleep(time.Second) }
-			l.startController()
-			defer l.kill()
-			l.wantInstances(c.guests)
-			l.apply()
-			l.wantInstances(c.left)
-			l.setMode(1, spec.ModeDrain)
-			wanted := l.copySpec()
-			out, err := l.c.Offer(t.Context(), driftcontrol.Offer{
+			f := newFleet(t, 2, true)
+			f.spec.Migration.ParallelTotal = 1
+			f.opts.Trace = func(state.Operation, string, operation.TracePoint) { time.Sleep(time.Second) }
+			f.startController()
+			defer f.kill()
+			f.wantInstances(c.guests)
+			f.apply()
+			f.wantInstances(c.left)
+			f.setMode(1, spec.ModeDrain)
+			wanted := f.copySpec()
+			out, err := f.c.Offer(t.Context(), driftcontrol.Offer{
 				Spec: &wanted, By: "test", Folder: "main",
 				Review: func(context.Context, state.State, *plan.Plan) (*state.Provenance, []string) {
 					return &state.Provenance{Source: "main", Branch: "main"}, nil
 				},
 			}, planner.Policy{Auto: planner.AutoAll})
 			time.Sleep(time.Hour)
-			if on := l.runningByHost(); err != nil || out.Waiting == "" || on["kvm2"] != c.guests {
-				t.Errorf("%v; plan %q waits; guests on %v\n%s", err, out.Waiting, on, l.dump())
+			if on := f.runningByHost(); err != nil || out.Waiting == "" || on["kvm2"] != c.guests {
+				t.Errorf("%v; plan %q waits; guests on %v\n%s", err, out.Waiting, on, f.dump())
 			}
 		})
 	}
@@ -98,39 +98,39 @@ func TestMergedDrainEmptiesItsHost(t *testing.T) {
 
 func TestDrainThatWaitsNeedsAttention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, save := watchedLab(t)
-		l.setSettings(state.Settings{AutoApply: state.ApplyNone})
-		l.setMode(1, spec.ModeDrain)
+		f, save := watchedFleet(t)
+		f.setSettings(state.Settings{AutoApply: state.ApplyNone})
+		f.setMode(1, spec.ModeDrain)
 		save()
 		time.Sleep(time.Minute)
-		for id := range l.rec.State().Plans.All() {
-			l.expectAttention("host.kvm1: the drain of host kvm1 waits for approval of plan "+id, "plan "+id+" waits")
+		for id := range f.rec.State().Plans.All() {
+			f.expectAttention("host.kvm1: the drain of host kvm1 waits for approval of plan "+id, "plan "+id+" waits")
 		}
-		l.approvePending()
+		f.approvePending()
 		time.Sleep(10 * time.Minute)
-		l.expectDrained()
+		f.expectDrained()
 	})
 }
 
 // An evacuation needs approval. It holds up the word that its host is off, but not the drain of another.
 func TestModeThatNeedsApprovalWaitsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(6)
-		l.apply()
-		l.killHost(1)
+		f := newFleet(t, 3, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(6)
+		f.apply()
+		f.killHost(1)
 		time.Sleep(10 * time.Minute)
-		l.setMode(2, spec.ModeDrain)
-		out := l.offer(planner.Policy{})
+		f.setMode(2, spec.ModeDrain)
+		out := f.offer(planner.Policy{})
 		var held []planner.ModeChange
 		for _, clause := range out.WaitReasons {
 			if m, ok := planner.ParseHeldMode(clause); ok {
 				held = append(held, m)
 			}
 		}
-		hosts := l.rec.State().Desired.Spec.Hosts
+		hosts := f.rec.State().Desired.Spec.Hosts
 		if hosts[0].Mode == spec.ModeFenced || hosts[1].Mode != spec.ModeDrain || len(held) != 1 ||
 			held[0] != (planner.ModeChange{Host: "host.kvm1", Noun: "fencing"}) {
 			t.Errorf("modes %q and %q; it waits because %q", hosts[0].Mode, hosts[1].Mode, out.WaitReasons)
@@ -141,17 +141,17 @@ func TestModeThatNeedsApprovalWaitsAlone(t *testing.T) {
 // A waiting offer is judged again when the policy is relaxed, and its sender is notified if it is dropped.
 func TestWhatWaitsIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(4)
-		l.apply()
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(4)
+		f.apply()
 		offers := driftcontrol.NewSpecQueue()
-		defer l.startDriftController(driftcontrol.Options{Offers: offers})()
+		defer f.startDriftController(driftcontrol.Options{Offers: offers})()
 		dropped := make(chan string, 5)
 		offer := func(n int) {
-			l.wantInstances(n)
-			wanted := l.copySpec()
+			f.wantInstances(n)
+			wanted := f.copySpec()
 			offers.Put(driftcontrol.Offer{
 				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o driftcontrol.Decision, _ error) {
 					if o.Dropped != "" {
@@ -162,8 +162,8 @@ func TestWhatWaitsIsFollowed(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		offer(3)
-		for id := range l.rec.State().Plans.All() {
-			if err := l.c.Drop(t.Context(), id, "it is still needed", "ann"); err != nil {
+		for id := range f.rec.State().Plans.All() {
+			if err := f.c.Drop(t.Context(), id, "it is still needed", "ann"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -177,12 +177,12 @@ func TestWhatWaitsIsFollowed(t *testing.T) {
 			t.Error("nobody was told")
 		}
 		offer(3)
-		if n := l.rec.State().Plans.Len(); n != 1 {
+		if n := f.rec.State().Plans.Len(); n != 1 {
 			t.Fatalf("%d plans wait", n)
 		}
-		l.setSettings(state.Settings{AutoApply: state.ApplyAll})
+		f.setSettings(state.Settings{AutoApply: state.ApplyAll})
 		time.Sleep(time.Minute)
-		if st := l.rec.State(); st.Plans.Len() != 0 || len(st.Desired.Spec.Instances) != 3 {
+		if st := f.rec.State(); st.Plans.Len() != 0 || len(st.Desired.Spec.Instances) != 3 {
 			t.Errorf("%d plans wait and %d instances are wanted, though all may be done unasked",
 				st.Plans.Len(), len(st.Desired.Spec.Instances))
 		}

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -19,35 +18,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// useOldRecord goes on with an old copy of the record, in a term above all that its hosts have seen.
-func (l *lab) useOldRecord(old state.State) {
-	term := l.rec.Term()
-	l.rec = cluster.NewMemoryFrom(old, time.Now)
-	for l.rec.Term() <= term {
-		l.rec.Depose()
-	}
-}
-
-// rewriteRecord restarts the controller on an edited record, such as one that an earlier release would have left.
-func (l *lab) rewriteRecord(edit func(*state.State)) {
-	l.kill()
-	st := l.rec.State()
-	edit(&st)
-	l.useOldRecord(st.Reindex())
-	l.startController()
-}
-
 // checkBlocked fails unless every entry point recognizes the record as an old copy.
-func (l *lab) checkBlocked(when string) {
-	l.t.Helper()
-	p, wanted := l.plan(), l.copySpec()
-	_, err := l.c.Approve(l.t.Context(),
+func (f *fleet) checkBlocked(when string) {
+	f.t.Helper()
+	p, wanted := f.plan(), f.copySpec()
+	_, err := f.c.Approve(f.t.Context(),
 		planner.Approval{Spec: &wanted, Base: p.Base, Digest: p.Digest, Request: "req"})
 	if why := p.Blocked(); !errors.Is(err, reconcile.ErrBlocked) || why == nil || why.Code != plan.CodeBehind {
-		l.t.Errorf("%s: blocked by %+v, approved with %v", when, why, err)
+		f.t.Errorf("%s: blocked by %+v, approved with %v", when, why, err)
 	}
-	if err := l.c.Housekeeping(l.t.Context()); !errors.Is(err, reconcile.ErrOldCopy) {
-		l.t.Errorf("%s: housekeeping: %v", when, err)
+	if err := f.c.Housekeeping(f.t.Context()); !errors.Is(err, reconcile.ErrOldCopy) {
+		f.t.Errorf("%s: housekeeping: %v", when, err)
 	}
 }
 
@@ -63,28 +44,28 @@ func TestOldCopyIsToldWhateverIsWritten(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 2, true)
-				l.startController()
-				l.wantInstances(1)
-				l.apply()
-				old := l.rec.State()
-				l.kill()
-				l.startController()
-				l.wantInstances(3)
-				l.apply()
-				l.kill()
-				l.useOldRecord(old)
+				f := newFleet(t, 2, true)
+				f.startController()
+				f.wantInstances(1)
+				f.apply()
+				old := f.rec.State()
+				f.kill()
+				f.startController()
+				f.wantInstances(3)
+				f.apply()
+				f.kill()
+				f.useOldRecord(old)
 				for range 3 {
-					_, _ = l.rec.Propose(t.Context(), c) // the second token is refused, which moves the term too
-					l.startController()
-					l.checkBlocked("written into")
-					rest := l.startDriftController(driftcontrol.Options{})
+					_, _ = f.rec.Propose(t.Context(), c) // the second token is refused, which moves the term too
+					f.startController()
+					f.checkBlocked("written into")
+					rest := f.startDriftController(driftcontrol.Options{})
 					time.Sleep(10 * time.Minute) // virtual
 					rest()
-					l.kill()
+					f.kill()
 				}
-				if l.runningTotal() != 3 {
-					t.Errorf("%d guests run, want 3", l.runningTotal())
+				if f.runningTotal() != 3 {
+					t.Errorf("%d guests run, want 3", f.runningTotal())
 				}
 			})
 		})
@@ -95,34 +76,34 @@ func TestOldCopyIsToldWhateverIsWritten(t *testing.T) {
 // don't make the true record look old.
 func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		l.wantInstances(1)
-		l.apply()
-		worked := l.rec.State().Epoch
+		f := newFleet(t, 2, true)
+		f.startController()
+		f.wantInstances(1)
+		f.apply()
+		worked := f.rec.State().Epoch
 		for range 10 {
-			l.kill()
-			l.startController()
-			l.checkPlanEmpty()
+			f.kill()
+			f.startController()
+			f.checkPlanEmpty()
 		}
-		if st := l.rec.State(); st.Epoch != worked || l.rec.Term() < worked+10 {
+		if st := f.rec.State(); st.Epoch != worked || f.rec.Term() < worked+10 {
 			t.Errorf("ten idle leaders came from epoch %d to %d, in term %d: the test tests nothing",
-				worked, st.Epoch, l.rec.Term())
+				worked, st.Epoch, f.rec.Term())
 		}
-		l.wantInstances(2)
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
-		l.approve()
+		f.wantInstances(2)
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
+		f.approve()
 		time.Sleep(time.Minute) // virtual: the hosts are claimed, and nothing is made yet
-		claimed := l.rec.Term()
-		l.kill()
-		l.world.ClearFaults("*")
-		if got := l.rec.State().Epoch; got != claimed {
+		claimed := f.rec.Term()
+		f.kill()
+		f.world.ClearFaults("*")
+		if got := f.rec.State().Epoch; got != claimed {
 			t.Errorf("the record knows of epoch %d, hosts of %d", got, claimed)
 		}
-		l.startController()
-		defer func() { l.kill() }()
-		l.apply()
-		l.checkPlanEmpty()
+		f.startController()
+		defer func() { f.kill() }()
+		f.apply()
+		f.checkPlanEmpty()
 	})
 }
 
@@ -130,60 +111,60 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 // migrated. The copy must not create it again.
 func TestOldCopyWithWorkUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		l.apply() // claims the hosts
-		l.wantInstances(1)
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
-		l.approve()
+		f := newFleet(t, 2, false)
+		f.startController()
+		f.apply() // claims the hosts
+		f.wantInstances(1)
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
+		f.approve()
 		time.Sleep(time.Minute) // virtual
-		old := l.rec.State()
+		old := f.rec.State()
 		if n := len(old.Running()); n != 1 {
-			t.Fatalf("%d operations run: the test tests nothing\n%s", n, l.dump())
+			t.Fatalf("%d operations run: the test tests nothing\n%s", n, f.dump())
 		}
 		first := old.Running()[0].To
-		l.kill()
-		l.world.ClearFaults("*")
-		l.startController()
-		l.apply()
-		for i, h := range l.spec.Hosts {
+		f.kill()
+		f.world.ClearFaults("*")
+		f.startController()
+		f.apply()
+		for i, h := range f.spec.Hosts {
 			if h.Address == first {
-				l.setMode(i+1, spec.ModeDrain)
+				f.setMode(i+1, spec.ModeDrain)
 			}
 		}
-		l.apply()
-		if l.runningByHost()[l.hostName(first)] != 0 || l.runningTotal() != 1 {
-			t.Fatalf("%v run: the test tests nothing", l.runningByHost())
+		f.apply()
+		if f.runningByHost()[f.hostName(first)] != 0 || f.runningTotal() != 1 {
+			t.Fatalf("%v run: the test tests nothing", f.runningByHost())
 		}
-		l.kill()
-		before := l.runningByHost()
-		l.useOldRecord(old)
+		f.kill()
+		before := f.runningByHost()
+		f.useOldRecord(old)
 		for range 3 {
-			l.startController()
+			f.startController()
 			time.Sleep(10 * time.Minute) // virtual
-			l.checkBlocked("with work under way")
-			l.kill()
+			f.checkBlocked("with work under way")
+			f.kill()
 		}
-		if l.runningTotal() != 1 || l.runningByHost()[l.hostName(first)] != 0 {
-			t.Fatalf("%v run, before %v\n%s", l.runningByHost(), before, l.dump())
+		if f.runningTotal() != 1 || f.runningByHost()[f.hostName(first)] != 0 {
+			t.Fatalf("%v run, before %v\n%s", f.runningByHost(), before, f.dump())
 		}
 		takenOver := make(chan struct{}) // The old operation is resumed before the takeover, and goes on after it.
-		l.opts.Trace = func(state.Operation, string, operation.TracePoint) { <-takenOver }
-		l.startController()
-		defer func() { l.kill() }()
+		f.opts.Trace = func(state.Operation, string, operation.TracePoint) { <-takenOver }
+		f.startController()
+		defer func() { f.kill() }()
 		time.Sleep(time.Second)
-		wanted := l.copySpec()
-		err := l.c.Takeover(t.Context(), &wanted, nil, "test")
+		wanted := f.copySpec()
+		err := f.c.Takeover(t.Context(), &wanted, nil, "test")
 		if close(takenOver); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		l.apply()
-		l.apply()
-		if l.runningTotal() != 1 {
-			t.Errorf("after the takeover %v run\n%s", l.runningByHost(), l.dump())
+		f.apply()
+		f.apply()
+		if f.runningTotal() != 1 {
+			t.Errorf("after the takeover %v run\n%s", f.runningByHost(), f.dump())
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
@@ -191,20 +172,20 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 // The pre-resize disks are trash, and the guest must never revert to them.
 func TestOldCopyForgetsNoWord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.startController()
-		unconfirmed(l)
-		l.apply()
-		old := l.rec.State()
-		l.asks = []plan.Ask{{Action: plan.AskConfirm, Instance: "instance.vm"}}
-		l.apply()
-		l.asks = nil
-		l.kill()
-		l.useOldRecord(old)
-		l.startController()
-		defer func() { l.kill() }()
-		l.takeover()
-		for _, in := range l.rec.State().Instances.All() {
+		f := newFleet(t, 1, true)
+		f.startController()
+		unconfirmed(f)
+		f.apply()
+		old := f.rec.State()
+		f.asks = []plan.Ask{{Action: plan.AskConfirm, Instance: "instance.vm"}}
+		f.apply()
+		f.asks = nil
+		f.kill()
+		f.useOldRecord(old)
+		f.startController()
+		defer func() { f.kill() }()
+		f.takeover()
+		for _, in := range f.rec.State().Instances.All() {
 			if in.Kept != nil || in.Nominal().MemoryMiB != 4096 {
 				t.Errorf("after the takeover: %+v", in)
 			}
@@ -215,30 +196,30 @@ func TestOldCopyForgetsNoWord(t *testing.T) {
 // TestOldCopyFromTheMiddleOfACopy: the migration has since ended and the domain is lost, so what the record takes for
 // an unfinished copy is the guest's only disk.
 func TestOldCopyFromTheMiddleOfACopy(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.stoppedGuest()
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm2", Method: "CreateVolume", After: 2 * time.Second})
-		drainFirst(l)
-		l.approve()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.stoppedGuest()
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm2", Method: "CreateVolume", After: 2 * time.Second})
+		drainFirst(f)
+		f.approve()
 		isAttempt := func(step string) bool { return strings.HasPrefix(step, "files ") }
 		var old state.State
 		for range 600 {
 			time.Sleep(time.Second) // virtual
-			if ops := l.rec.State().Running(); len(ops) == 1 && len(old.Running()) == 0 &&
+			if ops := f.rec.State().Running(); len(ops) == 1 && len(old.Running()) == 0 &&
 				slices.ContainsFunc(ops[0].Steps, isAttempt) {
-				old = l.rec.State()
+				old = f.rec.State()
 			}
 		}
-		if len(old.Running()) != 1 || l.only().Host != "host.kvm2" {
-			t.Fatalf("no copy was under way, or it hasn't ended\n%s", l.dump())
+		if len(old.Running()) != 1 || f.only().Host != "host.kvm2" {
+			t.Fatalf("no copy was under way, or it hasn't ended\n%s", f.dump())
 		}
-		root := l.only().Disks[0].Path
-		l.kill()
-		l.loseDomains()
-		l.useOldRecord(old)
-		l.resumeWork()
-		if !slices.Contains(l.filesOn("kvm2"), root) || len(l.trashedFiles()) > 0 {
-			t.Errorf("%s was given up\n%s", root, l.dump())
+		root := f.only().Disks[0].Path
+		f.kill()
+		f.loseDomains()
+		f.useOldRecord(old)
+		f.resumeWork()
+		if !slices.Contains(f.filesOn("kvm2"), root) || len(f.trashedFiles()) > 0 {
+			t.Errorf("%s was given up\n%s", root, f.dump())
 		}
 	})
 }

@@ -15,17 +15,17 @@ import (
 )
 
 // backedUpIntoPool makes a full and an incremental backup in the guest's pool.
-func backedUpIntoPool(l *lab) {
-	l.wantInstances(1)
-	l.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, FullEvery: 2, Pool: "pool.vms"}
-	l.apply()
-	l.do(backUp)
-	l.do(backUp)
+func backedUpIntoPool(f *fleet) {
+	f.wantInstances(1)
+	f.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 1, FullEvery: 2, Pool: "pool.vms"}
+	f.apply()
+	f.do(backUp)
+	f.do(backUp)
 }
 
-func movedAwayFromBackups(l *lab) {
-	backedUpIntoPool(l)
-	l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
+func movedAwayFromBackups(f *fleet) {
+	backedUpIntoPool(f)
+	f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
 }
 
 func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
@@ -35,60 +35,41 @@ func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
 		"no route":    {Kind: sim.Fail, Method: "SendVolume"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withRules(t, spec.Backup{Keep: 2, Pool: "pool.vms"}, func(l *lab) {
-				first := l.writeAll(1)
-				l.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm", Name: "first"})
-				l.backUpNow()
-				second := l.writeAll(2)
-				l.backUpNow()
-				l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
-				remove := l.world.Inject(fault)
-				l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "first"})
-				l.checkSees("in the snapshot", first)
+			withRules(t, spec.Backup{Keep: 2, Pool: "pool.vms"}, func(f *fleet) {
+				first := f.writeAll(1)
+				f.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm", Name: "first"})
+				f.backUpNow()
+				second := f.writeAll(2)
+				f.backUpNow()
+				f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
+				remove := f.world.Inject(fault)
+				f.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Snapshot: "first"})
+				f.checkSees("in the snapshot", first)
 				if name == "no download" {
 					remove() // A backup has a manifest to read.
 				}
-				l.do(restoreLatest)
-				steps := strings.Join(l.lastOperation(state.Rebuild).Steps, " ")
+				f.do(restoreLatest)
+				steps := strings.Join(f.lastOperation(state.Rebuild).Steps, " ")
 				if sent := strings.Count(steps, "passed "); (sent == 2) == (name == "no route") {
-					l.t.Errorf("the hosts have sent %d files", sent)
+					f.t.Errorf("the hosts have sent %d files", sent)
 				}
-				l.checkSees("in the backup", second)
+				f.checkSees("in the backup", second)
 			})
 		})
 	}
 }
 
 func TestChangedFileInAPoolDisplacesNoGoodOne(t *testing.T) {
-	withRules(t, spec.Backup{Keep: 2, FullEvery: 1, Pool: "pool.vms"}, func(l *lab) {
-		good, broken := l.backUpNow(), l.backUpNow()
-		h, name := l.openHost(1), backup.PlainFile(broken.ID, 0)
+	withRules(t, spec.Backup{Keep: 2, FullEvery: 1, Pool: "pool.vms"}, func(f *fleet) {
+		good, broken := f.backUpNow(), f.backUpNow()
+		h, name := f.openHost(1), backup.PlainFile(broken.ID, 0)
 		pool := hypervisor.Pool{Path: broken.Store.Subpool().Path}
 		var file bytes.Buffer
-		l.must(h.DownloadVolume(l.t.Context(), pool, name, &file, nil))
+		f.must(h.DownloadVolume(f.t.Context(), pool, name, &file, nil))
 		file.Bytes()[700] ^= 1
 		time.Sleep(time.Second)
-		l.must(h.UploadVolume(l.t.Context(), pool, name, &file, int64(file.Len()), nil))
-		l.backUpNow()
-		l.wantKept(good, true)
+		f.must(h.UploadVolume(f.t.Context(), pool, name, &file, int64(file.Len()), nil))
+		f.backUpNow()
+		f.wantKept(good, true)
 	})
-}
-
-// backupFilesInPools returns the files of the recorded backups in pools, each after its poolPrefix.
-func (l *lab) backupFilesInPools() (files []string) {
-	for id, b := range l.rec.State().Backups.All() {
-		if !b.Store.InPool() {
-			continue
-		}
-		dir := l.poolPrefix(b.Store.Pool.Shared, b.Store.Host) + b.Store.Subpool().Dir() + "/"
-		suffix := map[bool]string{true: ".age"}[b.Store.Key != ""]
-		files = append(files, dir+"np-backup-"+id+".json"+suffix)
-		for n := range b.Disks {
-			files = append(files, dir+backup.FileOf(b, n)+suffix)
-			if b.Disks[n].Sums != "" {
-				files = append(files, dir+backup.SumsFile(id, n)+suffix)
-			}
-		}
-	}
-	return files
 }

@@ -25,49 +25,20 @@ type externalSnapshot struct {
 	written  sim.Data // to its first disk
 }
 
-// snapshotByHand takes an external snapshot, after which a running guest writes. It returns nil if the host refuses.
-func (l *lab) snapshotByHand(in *state.Instance) *externalSnapshot {
-	host := l.hostName(in.Host)
-	overlays, err := l.world.SnapshotDisks(host, in.UUID, "pre")
-	if err != nil {
-		return nil
-	}
-	_, _ = l.world.WriteDisk(host, in.UUID, 0, 77) // A guest that is off writes nothing.
-	written, _ := l.world.ReadDisk(host, in.UUID, 0)
-	return &externalSnapshot{in.UUID, overlays, written}
-}
-
-// commitByHand merges the overlays that the guest still has.
-func (l *lab) commitByHand(s *externalSnapshot) {
-	d := l.domainOf(hypervisor.Definition{UUID: s.uuid})
-	for _, o := range s.overlays {
-		if slices.Contains(d.Disks, o.To) {
-			l.must(l.world.CommitDisk(d.Host, s.uuid, o.To))
-		}
-	}
-}
-
 // checkSeesItsWrites fails unless the guest has what it wrote after the snapshot, now and after its next start.
-func (l *lab) checkSeesItsWrites(s *externalSnapshot, when string) {
-	l.t.Helper()
-	d := l.domainOf(hypervisor.Definition{UUID: s.uuid})
-	if got, err := l.world.ReadDisk(d.Host, s.uuid, 0); err != nil || got != s.written {
-		l.t.Fatalf("%s the guest sees %v, and wrote %v (%v)\n%s", when, got, s.written, err, l.dump())
+func (f *fleet) checkSeesItsWrites(s *externalSnapshot, when string) {
+	f.t.Helper()
+	d := f.domainOf(hypervisor.Definition{UUID: s.uuid})
+	if got, err := f.world.ReadDisk(d.Host, s.uuid, 0); err != nil || got != s.written {
+		f.t.Fatalf("%s the guest sees %v, and wrote %v (%v)\n%s", when, got, s.written, err, f.dump())
 	}
 	for _, o := range s.overlays {
 		if slices.Contains(d.Disks, o.To) && slices.ContainsFunc(d.Definition.Disks, func(disk hypervisor.Disk) bool {
 			return disk.Path == o.From
 		}) {
-			l.t.Fatalf("%s the guest has %s, and its definition %s\n%s", when, o.To, o.From, l.dump())
+			f.t.Fatalf("%s the guest has %s, and its definition %s\n%s", when, o.To, o.From, f.dump())
 		}
 	}
-}
-
-func messageOf(all []plan.Message, code string) string {
-	if at := slices.IndexFunc(all, func(m plan.Message) bool { return m.Code == code }); at >= 0 {
-		return all[at].Summary + "\n" + strings.Join(all[at].Detail, "\n")
-	}
-	return ""
 }
 
 // Whichever step an external snapshot precedes, the guest keeps what it writes, and the work is done once the overlay
@@ -94,155 +65,155 @@ func TestExternalSnapshotBeforeEachStep(t *testing.T) {
 
 // snapshotAtStep takes the snapshot before the n-th step for the first instance, and reports whether there is one.
 func snapshotAtStep(t *testing.T, sc scenario, n int) (reached bool) {
-	l := newLab(t, 3, sc.shared)
+	f := newFleet(t, 3, sc.shared)
 	var taken *externalSnapshot
 	var armed bool
-	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
-		if !armed || when != operation.Before || op.Instance != l.spec.Instances[0].Address {
+	f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		if !armed || when != operation.Before || op.Instance != f.spec.Instances[0].Address {
 			return
 		}
 		if n--; n == 0 {
-			in, _ := l.rec.State().Instances.Get(string(op.Instance))
+			in, _ := f.rec.State().Instances.Get(string(op.Instance))
 			t.Log("before the step", step, "of", op.Action)
-			reached, taken = true, l.snapshotByHand(in)
+			reached, taken = true, f.snapshotByHand(in)
 		}
 	}
-	l.startController()
-	defer l.kill()
-	sc.setup(l)
-	l.applyOnFirst()
-	sc.change(l)
+	f.startController()
+	defer f.kill()
+	sc.setup(f)
+	f.applyOnFirst()
+	sc.change(f)
 	armed = true
-	l.tryToApply(time.Hour)
+	f.tryToApply(time.Hour)
 	if taken == nil {
 		return reached
 	}
-	l.checkSeesItsWrites(taken, "after the operation")
-	l.tryToApply(time.Hour)
-	l.checkSeesItsWrites(taken, "after the next apply")
-	if l.spec.Instances[0].Adopt == nil { // The record follows the others.
-		l.commitByHand(taken)
+	f.checkSeesItsWrites(taken, "after the operation")
+	f.tryToApply(time.Hour)
+	f.checkSeesItsWrites(taken, "after the next apply")
+	if f.spec.Instances[0].Adopt == nil { // The record follows the others.
+		f.commitByHand(taken)
 	}
-	l.apply()
-	l.checkSeesItsWrites(taken, "in the end")
-	if p := l.plan(); !p.Empty() || len(p.Errors) > 0 || messageOf(p.Warnings, plan.CodeOtherDisks) != "" {
-		t.Errorf("the last plan: %+v %+v %+v\n%s", p.Changes, p.Errors, p.Warnings, l.dump())
+	f.apply()
+	f.checkSeesItsWrites(taken, "in the end")
+	if p := f.plan(); !p.Empty() || len(p.Errors) > 0 || messageOf(p.Warnings, plan.CodeOtherDisks) != "" {
+		t.Errorf("the last plan: %+v %+v %+v\n%s", p.Changes, p.Errors, p.Warnings, f.dump())
 	}
 	return true
 }
 
 func TestExternalSnapshotFreezesOnlyItsGuest(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.apply()
-		l.setSettings(state.Settings{Drift: map[string]state.DriftPolicy{"redefined": state.DriftMend}})
-		stop := l.startDriftController(driftcontrol.Options{})
-		in, _ := l.vm(0)
-		taken := l.snapshotByHand(in)
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.apply()
+		f.setSettings(state.Settings{Drift: map[string]state.DriftPolicy{"redefined": state.DriftMend}})
+		stop := f.startDriftController(driftcontrol.Options{})
+		in, _ := f.vm(0)
+		taken := f.snapshotByHand(in)
 		time.Sleep(time.Hour)
-		if !l.hasNote("it is frozen") {
-			t.Errorf("the history: %q", l.notes())
+		if !f.hasNote("it is frozen") {
+			t.Errorf("the history: %q", f.notes())
 		}
 		stop()
-		l.wantInstances(2)
+		f.wantInstances(2)
 		want := "blockcommit " + in.Domain + " " + taken.overlays[0].To + " --base " + in.Disks[0].Path + " --active"
-		if p := l.plan(); len(p.Errors) > 0 || !strings.Contains(messageOf(p.Warnings, plan.CodeOtherDisks), want) {
+		if p := f.plan(); len(p.Errors) > 0 || !strings.Contains(messageOf(p.Warnings, plan.CodeOtherDisks), want) {
 			t.Errorf("want a warning with %q: %+v %+v", want, p.Warnings, p.Errors)
 		}
-		l.apply()
-		l.checkSeesItsWrites(taken, "beside a new guest")
-		if l.runningTotal() != 2 {
-			t.Errorf("the other guest wasn't made\n%s", l.dump())
+		f.apply()
+		f.checkSeesItsWrites(taken, "beside a new guest")
+		if f.runningTotal() != 2 {
+			t.Errorf("the other guest wasn't made\n%s", f.dump())
 		}
-		l.spec.Instances[0].State = spec.Shelved
-		if p := l.plan(); !p.Empty() || !strings.Contains(messageOf(p.Errors, plan.CodeOtherDisks), "has to wait") {
+		f.spec.Instances[0].State = spec.Shelved
+		if p := f.plan(); !p.Empty() || !strings.Contains(messageOf(p.Errors, plan.CodeOtherDisks), "has to wait") {
 			t.Errorf("shelving: %+v %+v", p.Changes, p.Errors)
 		}
-		l.spec.Instances = l.spec.Instances[1:]
-		if p := l.plan(); p.Blocked() == nil || p.Summary.Terminate > 0 {
+		f.spec.Instances = f.spec.Instances[1:]
+		if p := f.plan(); p.Blocked() == nil || p.Summary.Terminate > 0 {
 			t.Errorf("terminating: %+v %+v", p.Changes, p.Errors)
 		}
-		l.wantInstances(2)
-		l.commitByHand(taken)
-		l.checkConverged()
+		f.wantInstances(2)
+		f.commitByHand(taken)
+		f.checkConverged()
 	})
 }
 
 // These operations give up data, but never another file than the plan had in mind.
 func TestExternalSnapshotStopsWhatWouldTrashTheBase(t *testing.T) {
-	for name, change := range map[string]func(*lab){
-		"terminate": func(l *lab) { l.wantInstances(0) }, "rebuild": (*lab).newImage, "rescue": (*lab).rescue,
-		"shelve": func(l *lab) { l.setPower(spec.Shelved) },
+	for name, change := range map[string]func(*fleet){
+		"terminate": func(f *fleet) { f.wantInstances(0) }, "rebuild": (*fleet).newImage, "rescue": (*fleet).rescue,
+		"shelve": func(f *fleet) { f.setPower(spec.Shelved) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 1, false)
+			f := newFleet(t, 1, false)
 			var taken *externalSnapshot
-			l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
-				if in, _ := l.rec.State().Instances.Get(string(op.Instance)); step == "shutdown" && taken == nil {
-					taken = l.snapshotByHand(in)
+			f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+				if in, _ := f.rec.State().Instances.Get(string(op.Instance)); step == "shutdown" && taken == nil {
+					taken = f.snapshotByHand(in)
 				}
 			}
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.apply()
-			change(l)
-			l.apply()
-			l.checkSeesItsWrites(taken, name+":")
-			if l.rec.State().Trash.Len() > 0 || l.runningTotal() != 1 {
-				t.Errorf("%s went on\n%s", name, l.dump())
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.apply()
+			change(f)
+			f.apply()
+			f.checkSeesItsWrites(taken, name+":")
+			if f.rec.State().Trash.Len() > 0 || f.runningTotal() != 1 {
+				t.Errorf("%s went on\n%s", name, f.dump())
 			}
 		})
 	}
 }
 
 func TestAdoptedGuestNeverGetsItsVolumeTwice(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantAdopted(stranger(1))
-		l.apply()
-		l.volumes(1024, 0)
-		l.apply()
-		taken := l.snapshotByHand(l.instanceOf(stranger(1)))
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantAdopted(stranger(1))
+		f.apply()
+		f.volumes(1024, 0)
+		f.apply()
+		taken := f.snapshotByHand(f.instanceOf(stranger(1)))
 		for range 2 {
-			l.apply()
-			l.checkSeesItsWrites(taken, "after an apply")
+			f.apply()
+			f.checkSeesItsWrites(taken, "after an apply")
 		}
 		volume := taken.overlays[len(taken.overlays)-1]
-		if m := messageOf(l.plan().Warnings, plan.CodeOtherDisks); !strings.Contains(m, "--base "+volume.From) {
+		if m := messageOf(f.plan().Warnings, plan.CodeOtherDisks); !strings.Contains(m, "--base "+volume.From) {
 			t.Errorf("the warning: %s", m)
 		}
-		l.must(l.world.CommitDisk("kvm1", taken.uuid, volume.To))
-		l.apply()
-		if root := l.instanceOf(stranger(1)).Disks[0].Path; root != taken.overlays[0].To {
+		f.must(f.world.CommitDisk("kvm1", taken.uuid, volume.To))
+		f.apply()
+		if root := f.instanceOf(stranger(1)).Disks[0].Path; root != taken.overlays[0].To {
 			t.Errorf("the record has the root disk %s, and doesn't follow the overlay", root)
 		}
-		l.checkVolumes()
+		f.checkVolumes()
 	})
 }
 
 // Without its domain, only the overlay in the pool tells that the recorded disk is out of date.
 func TestGuestIsNotDefinedAnewBelowItsOverlay(t *testing.T) {
-	for name, lose := range map[string]func(*lab){
-		"evacuation": func(l *lab) { l.killHost(1) },
-		"missing domain": func(l *lab) {
-			l.actByHand("instance.vm[0]", func(ctx context.Context, h hypervisor.Host, uuid string) error {
-				l.must(h.DestroyDomain(ctx, uuid))
+	for name, lose := range map[string]func(*fleet){
+		"evacuation": func(f *fleet) { f.killHost(1) },
+		"missing domain": func(f *fleet) {
+			f.actByHand("instance.vm[0]", func(ctx context.Context, h hypervisor.Host, uuid string) error {
+				f.must(h.DestroyDomain(ctx, uuid))
 				return h.UndefineDomain(ctx, uuid)
 			})
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, true)
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.applyOnFirst()
-			in, _ := l.vm(0)
-			l.snapshotByHand(in)
-			lose(l)
-			l.apply()
-			if l.runningTotal() > 0 || !strings.Contains(l.dump(), "qemu-img commit -b "+in.Disks[0].Path) {
-				t.Errorf("%s:\n%s", name, l.dump())
+			f := newFleet(t, 2, true)
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.applyOnFirst()
+			in, _ := f.vm(0)
+			f.snapshotByHand(in)
+			lose(f)
+			f.apply()
+			if f.runningTotal() > 0 || !strings.Contains(f.dump(), "qemu-img commit -b "+in.Disks[0].Path) {
+				t.Errorf("%s:\n%s", name, f.dump())
 			}
 		})
 	}

@@ -17,110 +17,93 @@ import (
 // is neither duplicated nor cleaned up, and a takeover finds it.
 func TestAbandonedCreateKeepsItsGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer func() { l.kill() }()
-		l.apply() // claims the hosts
-		l.wantInstances(1)
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: time.Hour})
-		l.approve()
-		for len(l.world.Truth().Domains) == 0 {
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer func() { f.kill() }()
+		f.apply() // claims the hosts
+		f.wantInstances(1)
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: time.Hour})
+		f.approve()
+		for len(f.world.Truth().Domains) == 0 {
 			time.Sleep(time.Second) // virtual
 		}
-		l.kill()
-		l.world.ClearFaults("*")
-		if n := len(l.rec.State().Running()); n != 1 {
-			t.Fatalf("%d operations run: the test tests nothing\n%s", n, l.dump())
+		f.kill()
+		f.world.ClearFaults("*")
+		if n := len(f.rec.State().Running()); n != 1 {
+			t.Fatalf("%d operations run: the test tests nothing\n%s", n, f.dump())
 		}
-		l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
-		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		l.startController()
-		if err := l.c.Housekeeping(t.Context()); err != nil {
+		f.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
+		in, _ := f.rec.State().Instances.Get("instance.vm[0]")
+		f.startController()
+		if err := f.c.Housekeeping(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if n := len(l.world.Truth().Domains); n != 1 {
+		if n := len(f.world.Truth().Domains); n != 1 {
 			t.Fatalf("%d domains after a sweep, want 1", n)
 		}
-		if p := l.plan(); len(p.Operations) > 0 {
+		if p := f.plan(); len(p.Operations) > 0 {
 			t.Errorf("beside the guest: %+v", p.Operations)
 		}
-		wanted := l.copySpec()
-		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
+		wanted := f.copySpec()
+		if err := f.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
-		after, ok := l.rec.State().Instances.Get("instance.vm[0]")
+		after, ok := f.rec.State().Instances.Get("instance.vm[0]")
 		if !ok || after.UUID != in.UUID || after.Phase != state.Active {
 			t.Errorf("after the takeover: %+v", after)
 		}
-		l.apply()
-		if l.runningTotal() != 1 {
-			t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
+		f.apply()
+		if f.runningTotal() != 1 {
+			t.Errorf("%d guests run, want 1\n%s", f.runningTotal(), f.dump())
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
-}
-
-func (l *lab) mustCommit(c state.Command) {
-	l.t.Helper()
-	if r, err := l.rec.Propose(l.t.Context(), c); err != nil || r.Refused != nil {
-		l.t.Fatal(err, r.Refused)
-	}
-}
-
-// restore switches to an older record as if it were restored from an archive.
-func (l *lab) restore(old state.State) {
-	l.t.Helper()
-	worked := l.rec.State().Epoch
-	l.useOldRecord(old)
-	l.mustCommit(state.Command{Outdate: &state.Outdate{Why: state.OutcomeUnknown, Incomplete: true}})
-	l.mustCommit(state.Command{TakeUp: &state.BeginEpoch{Epoch: worked}})
-	l.startController()
 }
 
 // TestHostThatAnsweredOnceAfterARestore: a host that joined after the archive was saved has a guest and then becomes
 // unreachable. Neither an approval nor a takeover without the host recreates the guest.
 func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
-	for name, look := range map[string]func(*lab){
-		"approved": func(l *lab) {
-			l.approve()
-			l.world.SetCondition("kvm3", sim.Cut)
+	for name, look := range map[string]func(*fleet){
+		"approved": func(f *fleet) {
+			f.approve()
+			f.world.SetCondition("kvm3", sim.Cut)
 		},
-		"taken over": func(l *lab) {
-			l.world.SetCondition("kvm3", sim.Cut)
-			wanted := l.copySpec()
-			if err := l.c.Takeover(l.t.Context(), &wanted, nil, "test"); err == nil {
-				l.t.Error("a takeover without one of the hosts says nothing of it")
+		"taken over": func(f *fleet) {
+			f.world.SetCondition("kvm3", sim.Cut)
+			wanted := f.copySpec()
+			if err := f.c.Takeover(f.t.Context(), &wanted, nil, "test"); err == nil {
+				f.t.Error("a takeover without one of the hosts says nothing of it")
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, false)
-				hosts := l.spec.Hosts
-				l.spec.Hosts = hosts[:2]
-				l.startController()
-				l.apply() // claims the hosts
-				old := l.rec.State()
-				l.spec.Hosts = hosts
-				l.setMode(1, spec.ModeDrain)
-				l.setMode(2, spec.ModeDrain)
-				l.wantInstances(1)
-				l.apply()
-				if l.runningByHost()["kvm3"] != 1 {
-					t.Fatalf("it runs on %v: the test tests nothing", l.runningByHost())
+				f := newFleet(t, 3, false)
+				hosts := f.spec.Hosts
+				f.spec.Hosts = hosts[:2]
+				f.startController()
+				f.apply() // claims the hosts
+				old := f.rec.State()
+				f.spec.Hosts = hosts
+				f.setMode(1, spec.ModeDrain)
+				f.setMode(2, spec.ModeDrain)
+				f.wantInstances(1)
+				f.apply()
+				if f.runningByHost()["kvm3"] != 1 {
+					t.Fatalf("it runs on %v: the test tests nothing", f.runningByHost())
 				}
-				l.kill()
-				l.setMode(1, spec.ModeActive)
-				l.setMode(2, spec.ModeActive)
-				l.restore(old)
-				defer func() { l.kill() }()
-				look(l)
-				if p := l.plan(); p.Summary.Create > 0 {
+				f.kill()
+				f.setMode(1, spec.ModeActive)
+				f.setMode(2, spec.ModeActive)
+				f.restore(old)
+				defer func() { f.kill() }()
+				look(f)
+				if p := f.plan(); p.Summary.Create > 0 {
 					t.Errorf("it is made a second time: %+v", p.Operations)
 				}
-				l.apply()
-				if l.runningTotal() != 1 {
-					t.Errorf("%v run\n%s", l.runningByHost(), l.dump())
+				f.apply()
+				if f.runningTotal() != 1 {
+					t.Errorf("%v run\n%s", f.runningByHost(), f.dump())
 				}
 			})
 		})
@@ -132,73 +115,73 @@ func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 func TestTakeoverOfALaterLife(t *testing.T) {
 	for _, former := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, false)
-			l.startController()
-			l.wantInstances(1)
-			l.apply()
-			old := l.rec.State()
-			first := l.world.Truth().Domains[0]
-			l.wantInstances(0)
-			l.apply()
-			l.passDays(1) // its disks go
-			l.wantInstances(1)
-			l.apply()
-			next := l.world.Truth().Domains[0]
-			l.kill()
+			f := newFleet(t, 2, false)
+			f.startController()
+			f.wantInstances(1)
+			f.apply()
+			old := f.rec.State()
+			first := f.world.Truth().Domains[0]
+			f.wantInstances(0)
+			f.apply()
+			f.passDays(1) // its disks go
+			f.wantInstances(1)
+			f.apply()
+			next := f.world.Truth().Domains[0]
+			f.kill()
 			if former {
-				if err := l.openHost(2).DefineDomain(t.Context(), first.Definition); err != nil {
+				if err := f.openHost(2).DefineDomain(t.Context(), first.Definition); err != nil {
 					t.Fatal(err)
 				}
 			}
-			l.restore(old)
-			defer func() { l.kill() }()
-			if p := l.plan(); len(p.Operations) > 0 {
+			f.restore(old)
+			defer func() { f.kill() }()
+			if p := f.plan(); len(p.Operations) > 0 {
 				t.Errorf("former %t: beside the guest: %+v", former, p.Operations)
 			}
-			wanted := l.copySpec()
-			err := l.c.Takeover(t.Context(), &wanted, nil, "test")
+			wanted := f.copySpec()
+			err := f.c.Takeover(t.Context(), &wanted, nil, "test")
 			if former {
-				if st := l.rec.State(); err == nil || !st.Incomplete || len(st.Unread()) != 1 {
+				if st := f.rec.State(); err == nil || !st.Incomplete || len(st.Unread()) != 1 {
 					t.Errorf("a domain was left alone: %v; %d hosts unread, incomplete %t",
 						err, len(st.Unread()), st.Incomplete)
 				}
-				if err := l.openHost(2).UndefineDomain(t.Context(), first.UUID); err != nil {
+				if err := f.openHost(2).UndefineDomain(t.Context(), first.UUID); err != nil {
 					t.Fatal(err)
 				}
-				err = l.c.Takeover(t.Context(), &wanted, nil, "test")
+				err = f.c.Takeover(t.Context(), &wanted, nil, "test")
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			if in, _ := l.vm(0); in.UUID != next.UUID || in.UUID == first.UUID {
+			if in, _ := f.vm(0); in.UUID != next.UUID || in.UUID == first.UUID {
 				t.Errorf("former %t: %s is recorded, %s runs", former, in.UUID, next.UUID)
 			}
-			l.apply()
-			l.checkPlanEmpty()
-			if st := l.rec.State(); st.Incomplete || len(st.Unread()) > 0 || l.runningTotal() != 1 {
+			f.apply()
+			f.checkPlanEmpty()
+			if st := f.rec.State(); st.Incomplete || len(st.Unread()) > 0 || f.runningTotal() != 1 {
 				t.Errorf("former %t: incomplete %t, %d hosts unread, %v run",
-					former, st.Incomplete, len(st.Unread()), l.runningByHost())
+					former, st.Incomplete, len(st.Unread()), f.runningByHost())
 			}
 		})
 	}
 }
 
 func TestTakeoverOfARebuildThatWasUnderWay(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.apply()
-		l.kill()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.apply()
+		f.kill()
 		var old state.State
-		l.startWithHook("define", operation.Before, func() { old = l.rec.State() })
-		l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"})
-		rebuilt := l.only().Disks[0].Path
-		l.kill()
-		l.restore(old)
-		l.takeover()
-		if root := l.only().Disks[0].Path; root != rebuilt {
+		f.startWithHook("define", operation.Before, func() { old = f.rec.State() })
+		f.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"})
+		rebuilt := f.only().Disks[0].Path
+		f.kill()
+		f.restore(old)
+		f.takeover()
+		if root := f.only().Disks[0].Path; root != rebuilt {
 			t.Errorf("%s is recorded, and the guest runs on %s", root, rebuilt)
 		}
-		if p := l.plan(); len(p.Operations)+len(p.Errors) > 0 {
+		if p := f.plan(); len(p.Operations)+len(p.Errors) > 0 {
 			t.Errorf("the plan has %+v %+v", p.Operations, p.Errors)
 		}
 	})
@@ -208,18 +191,18 @@ func TestTakeoverOfARebuildThatWasUnderWay(t *testing.T) {
 // first observation.
 func TestDriftControllerReadsHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer func() { l.kill() }()
-		l.wantInstances(2)
-		l.apply()
-		l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "moved", GoesOn: true}})
-		if len(l.rec.State().Unread()) != 2 {
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer func() { f.kill() }()
+		f.wantInstances(2)
+		f.apply()
+		f.mustCommit(state.Command{Outdate: &state.Outdate{Why: "moved", GoesOn: true}})
+		if len(f.rec.State().Unread()) != 2 {
 			t.Fatal("no host is unread: the test tests nothing")
 		}
-		defer l.startDriftController(driftcontrol.Options{})()
+		defer f.startDriftController(driftcontrol.Options{})()
 		time.Sleep(5 * time.Minute)
-		if st := l.rec.State(); len(st.Unread()) > 0 || st.Incomplete {
+		if st := f.rec.State(); len(st.Unread()) > 0 || st.Incomplete {
 			t.Errorf("%d hosts are unread, incomplete %t", len(st.Unread()), st.Incomplete)
 		}
 	})

@@ -14,12 +14,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func (l *clientLab) rootDisk(id string) string { return l.server(id).Have.Disks[0].Path }
+func (f *clientFleet) rootDisk(id string) string { return f.server(id).Have.Disks[0].Path }
 
-func (l *clientLab) rebuild(id string, image spec.Address) {
-	l.t.Helper()
-	v := l.view()
-	l.must(v.Rebuild(l.t.Context(), id, cloud.Rebuild{Image: v.IDOf(image)}))
+func (f *clientFleet) rebuild(id string, image spec.Address) {
+	f.t.Helper()
+	v := f.view()
+	f.must(v.Rebuild(f.t.Context(), id, cloud.Rebuild{Image: v.IDOf(image)}))
 }
 
 // TestAnArchiveUndoesNothingThatClientsDidSince restores archives from before and from the middle of a client's
@@ -28,41 +28,41 @@ func TestAnArchiveUndoesNothingThatClientsDidSince(t *testing.T) {
 	for _, moment := range []string{"wanted", "built", "rebuilding"} {
 		t.Run(moment, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newClientLab(t, 2, false)
-				l.spec.Images = append(l.spec.Images, spec.Image{
+				f := newClientFleet(t, 2, false)
+				f.spec.Images = append(f.spec.Images, spec.Image{
 					Address: "image.alpine", Name: "alpine", Location: "/alpine.qcow2", Format: "qcow2",
 					Checksum: "sha256:" + strings.Repeat("1", 64),
 				})
-				l.lead()
-				defer l.crash()
+				f.lead()
+				defer f.crash()
 				archives := map[string]state.State{}
-				id := l.launch("flavor.small")
-				archives["wanted"] = l.rec.State()
-				l.becomes(id, "ACTIVE")
-				archives["built"] = l.rec.State()
-				l.rebuild(id, "image.alpine")
-				archives["rebuilding"] = l.rec.State()
-				l.becomes(id, "ACTIVE")
-				v := l.view()
-				l.must(v.Resize(t.Context(), id, v.IDOf("flavor.large"), nil))
-				l.becomes(id, "VERIFY_RESIZE")
-				l.must(l.view().Confirm(t.Context(), id))
-				l.becomes(id, "ACTIVE")
-				disk := l.rootDisk(id)
+				id := f.launch("flavor.small")
+				archives["wanted"] = f.rec.State()
+				f.becomes(id, "ACTIVE")
+				archives["built"] = f.rec.State()
+				f.rebuild(id, "image.alpine")
+				archives["rebuilding"] = f.rec.State()
+				f.becomes(id, "ACTIVE")
+				v := f.view()
+				f.must(v.Resize(t.Context(), id, v.IDOf("flavor.large"), nil))
+				f.becomes(id, "VERIFY_RESIZE")
+				f.must(f.view().Confirm(t.Context(), id))
+				f.becomes(id, "ACTIVE")
+				disk := f.rootDisk(id)
 
-				l.crash()
-				l.restore(archives[moment])
-				l.kill()
-				l.lead()
+				f.crash()
+				f.restore(archives[moment])
+				f.kill()
+				f.lead()
 				time.Sleep(time.Minute)
-				l.must(l.c.Takeover(t.Context(), nil, nil, "test"))
+				f.must(f.c.Takeover(t.Context(), nil, nil, "test"))
 				time.Sleep(time.Minute)
-				l.must(l.view().Change(t.Context(), id, cloud.Stop, nil))
-				s := l.becomes(id, "SHUTOFF")
-				if l.rootDisk(id) != disk || s.Have.Flavor != "flavor.large" || s.Want.Image != "image.alpine" {
-					t.Errorf("it has %+v and wants %+v\n%s", s.Have, s.Want, l.dump())
+				f.must(f.view().Change(t.Context(), id, cloud.Stop, nil))
+				s := f.becomes(id, "SHUTOFF")
+				if f.rootDisk(id) != disk || s.Have.Flavor != "flavor.large" || s.Want.Image != "image.alpine" {
+					t.Errorf("it has %+v and wants %+v\n%s", s.Have, s.Want, f.dump())
 				}
-				l.checkNoViolations()
+				f.checkNoViolations()
 			})
 		})
 	}
@@ -70,50 +70,50 @@ func TestAnArchiveUndoesNothingThatClientsDidSince(t *testing.T) {
 
 func TestAServerToRestoreIsNotCreatedAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClientLab(t, 1, false)
-		l.lead()
-		id := l.launch("flavor.small")
-		l.becomes(id, "ACTIVE")
-		disk := l.rootDisk(id)
-		l.must(l.view().Delete(t.Context(), id))
+		f := newClientFleet(t, 1, false)
+		f.lead()
+		id := f.launch("flavor.small")
+		f.becomes(id, "ACTIVE")
+		disk := f.rootDisk(id)
+		f.must(f.view().Delete(t.Context(), id))
 		time.Sleep(5 * time.Minute)
-		l.stopLoops()
-		l.must(l.view().Restore(t.Context(), id))
-		p, _, err := l.c.Plan(t.Context(), nil, plan.Options{Tenant: "shop"})
-		if l.must(err); len(p.Operations) > 0 {
+		f.stopLoops()
+		f.must(f.view().Restore(t.Context(), id))
+		p, _, err := f.c.Plan(t.Context(), nil, plan.Options{Tenant: "shop"})
+		if f.must(err); len(p.Operations) > 0 {
 			t.Errorf("a plan for other changes has %+v", p.Changes)
 		}
-		l.kill()
-		l.lead()
-		defer l.crash()
-		if l.becomes(id, "ACTIVE"); l.rootDisk(id) != disk {
-			t.Errorf("it came back with %s", l.rootDisk(id))
+		f.kill()
+		f.lead()
+		defer f.crash()
+		if f.becomes(id, "ACTIVE"); f.rootDisk(id) != disk {
+			t.Errorf("it came back with %s", f.rootDisk(id))
 		}
 	})
 }
 
 func TestARebuildWaitsForItsHostAndShowsAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClientLab(t, 1, false)
-		l.lead()
-		defer l.crash()
-		id := l.launch("flavor.small")
-		l.becomes(id, "ACTIVE")
-		disks := []string{l.rootDisk(id)}
-		l.world.SetCondition("kvm1", sim.Cut)
-		l.rebuild(id, "image.debian")
+		f := newClientFleet(t, 1, false)
+		f.lead()
+		defer f.crash()
+		id := f.launch("flavor.small")
+		f.becomes(id, "ACTIVE")
+		disks := []string{f.rootDisk(id)}
+		f.world.SetCondition("kvm1", sim.Cut)
+		f.rebuild(id, "image.debian")
 		time.Sleep(5 * time.Minute)
-		l.world.SetCondition("kvm1", sim.Up)
-		l.becomes(id, "ACTIVE")
-		disks = append(disks, l.rootDisk(id))
+		f.world.SetCondition("kvm1", sim.Up)
+		f.becomes(id, "ACTIVE")
+		disks = append(disks, f.rootDisk(id))
 
-		remove := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CreateVolume"})
-		l.rebuild(id, "image.debian")
-		l.becomes(id, "ERROR")
+		remove := f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CreateVolume"})
+		f.rebuild(id, "image.debian")
+		f.becomes(id, "ERROR")
 		remove()
-		l.rebuild(id, "image.debian")
-		l.becomes(id, "ACTIVE")
-		if disks = append(disks, l.rootDisk(id)); len(slices.Compact(disks)) != 3 {
+		f.rebuild(id, "image.debian")
+		f.becomes(id, "ACTIVE")
+		if disks = append(disks, f.rootDisk(id)); len(slices.Compact(disks)) != 3 {
 			t.Errorf("root disks: %q", disks)
 		}
 	})

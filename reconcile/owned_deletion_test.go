@@ -37,48 +37,48 @@ func isTenantsApproval(c state.Command) bool { return c.Approve != nil && c.Appr
 type owned struct{ server, deleted, volume string }
 
 // wish makes a client's request. It returns the request that deletes the result.
-type wish func(*clientLab, owned) (remove func(*cloud.View) error)
+type wish func(*clientFleet, owned) (remove func(*cloud.View) error)
 
-func wishForVolume(l *clientLab, n cloud.NewVolume) func(*cloud.View) error {
-	made, err := l.view().CreateVolume(l.t.Context(), n)
-	l.must(err)
-	return func(v *cloud.View) error { return v.DeleteVolume(l.t.Context(), made.ID) }
+func wishForVolume(f *clientFleet, n cloud.NewVolume) func(*cloud.View) error {
+	made, err := f.view().CreateVolume(f.t.Context(), n)
+	f.must(err)
+	return func(v *cloud.View) error { return v.DeleteVolume(f.t.Context(), made.ID) }
 }
 
 var wishes = map[string]wish{
-	"server": func(l *clientLab, _ owned) func(*cloud.View) error {
-		id := l.launch("flavor.small")
-		return func(v *cloud.View) error { return v.Delete(l.t.Context(), id) }
+	"server": func(f *clientFleet, _ owned) func(*cloud.View) error {
+		id := f.launch("flavor.small")
+		return func(v *cloud.View) error { return v.Delete(f.t.Context(), id) }
 	},
-	"restored server": func(l *clientLab, has owned) func(*cloud.View) error {
-		l.must(l.view().Restore(l.t.Context(), has.deleted))
-		return func(v *cloud.View) error { return v.Delete(l.t.Context(), has.deleted) }
+	"restored server": func(f *clientFleet, has owned) func(*cloud.View) error {
+		f.must(f.view().Restore(f.t.Context(), has.deleted))
+		return func(v *cloud.View) error { return v.Delete(f.t.Context(), has.deleted) }
 	},
-	"image": func(l *clientLab, has owned) func(*cloud.View) error {
-		id, err := l.view().Snapshot(l.t.Context(), has.server, cloud.NewSnapshot{Name: "i"})
-		l.must(err)
-		return func(v *cloud.View) error { return v.DeleteImage(l.t.Context(), id) }
+	"image": func(f *clientFleet, has owned) func(*cloud.View) error {
+		id, err := f.view().Snapshot(f.t.Context(), has.server, cloud.NewSnapshot{Name: "i"})
+		f.must(err)
+		return func(v *cloud.View) error { return v.DeleteImage(f.t.Context(), id) }
 	},
-	"backup": func(l *clientLab, has owned) func(*cloud.View) error {
-		id := l.backUp(has.server)
-		return func(v *cloud.View) error { return v.DeleteImage(l.t.Context(), id) }
+	"backup": func(f *clientFleet, has owned) func(*cloud.View) error {
+		id := f.backUp(has.server)
+		return func(v *cloud.View) error { return v.DeleteImage(f.t.Context(), id) }
 	},
-	"volume": func(l *clientLab, _ owned) func(*cloud.View) error {
-		return wishForVolume(l, cloud.NewVolume{GiB: 1})
+	"volume": func(f *clientFleet, _ owned) func(*cloud.View) error {
+		return wishForVolume(f, cloud.NewVolume{GiB: 1})
 	},
-	"clone": func(l *clientLab, has owned) func(*cloud.View) error {
-		return wishForVolume(l, cloud.NewVolume{Source: has.volume})
+	"clone": func(f *clientFleet, has owned) func(*cloud.View) error {
+		return wishForVolume(f, cloud.NewVolume{Source: has.volume})
 	},
-	"snapshot of a volume": func(l *clientLab, has owned) func(*cloud.View) error {
-		made, err := l.view().CreateVolumeSnapshot(l.t.Context(), cloud.NewVolumeSnapshot{Volume: has.volume})
-		l.must(err)
-		return func(v *cloud.View) error { return v.DeleteVolumeSnapshot(l.t.Context(), made.ID) }
+	"snapshot of a volume": func(f *clientFleet, has owned) func(*cloud.View) error {
+		made, err := f.view().CreateVolumeSnapshot(f.t.Context(), cloud.NewVolumeSnapshot{Volume: has.volume})
+		f.must(err)
+		return func(v *cloud.View) error { return v.DeleteVolumeSnapshot(f.t.Context(), made.ID) }
 	},
 }
 
 // shown returns the ids of all that clients see of servers, volumes, snapshots and images.
-func (l *clientLab) shown() (ids []string) {
-	v := l.view()
+func (f *clientFleet) shown() (ids []string) {
+	v := f.view()
 	for _, s := range v.Servers() {
 		ids = append(ids, s.ID)
 	}
@@ -111,62 +111,62 @@ func TestWhatAClientDeletesWhileItIsMadeStaysAway(t *testing.T) {
 }
 
 func deleteEarly(t *testing.T, ask wish, moment func(state.Command) bool) {
-	l := newClientLab(t, 1, true)
-	record := &interrupted{Record: l.rec, moment: moment}
-	l.record = record
-	l.lead()
-	defer l.crash()
-	server, deleted := l.launch("flavor.small"), l.launch("flavor.small")
-	volume, err := l.view().CreateVolume(t.Context(), cloud.NewVolume{GiB: 1})
-	l.must(err)
-	l.becomes(deleted, "ACTIVE")
-	l.must(l.view().Delete(t.Context(), deleted))
-	l.becomes(server, "ACTIVE")
-	before, objects := l.shown(), l.rec.State().Objects.Len()
+	f := newClientFleet(t, 1, true)
+	record := &interrupted{Record: f.rec, moment: moment}
+	f.record = record
+	f.lead()
+	defer f.crash()
+	server, deleted := f.launch("flavor.small"), f.launch("flavor.small")
+	volume, err := f.view().CreateVolume(t.Context(), cloud.NewVolume{GiB: 1})
+	f.must(err)
+	f.becomes(deleted, "ACTIVE")
+	f.must(f.view().Delete(t.Context(), deleted))
+	f.becomes(server, "ACTIVE")
+	before, objects := f.shown(), f.rec.State().Objects.Len()
 
-	v, removal, answer := l.view(), make(chan func(*cloud.View) error, 1), make(chan error, 1)
+	v, removal, answer := f.view(), make(chan func(*cloud.View) error, 1), make(chan error, 1)
 	record.do.Store(new(func() {
 		remove := <-removal
 		v.Refresh()
 		answer <- remove(v)
 	}))
-	removal <- ask(l, owned{server, deleted, volume.ID})
-	if l.becomes(server, "ACTIVE"); len(answer) == 0 {
+	removal <- ask(f, owned{server, deleted, volume.ID})
+	if f.becomes(server, "ACTIVE"); len(answer) == 0 {
 		t.Fatal("the moment didn't come")
 	}
-	l.must(<-answer)
-	st := l.rec.State()
-	if after := l.shown(); !slices.Equal(after, before) || st.Objects.Len() != objects ||
+	f.must(<-answer)
+	st := f.rec.State()
+	if after := f.shown(); !slices.Equal(after, before) || st.Objects.Len() != objects ||
 		st.Instances.Len() != 1 || st.Volumes.Len() != 1 || st.Snapshots.Len() != 0 {
-		t.Errorf("clients see %v, want %v; %d objects, want %d\n%s", after, before, st.Objects.Len(), objects, l.dump())
+		t.Errorf("clients see %v, want %v; %d objects, want %d\n%s", after, before, st.Objects.Len(), objects, f.dump())
 	}
-	l.checkInvariants()
+	f.checkInvariants()
 }
 
 // In a folder's stack a command takes the snapshot, and would do so after the deletion too.
 func TestTheImageOfAFoldersGuestIsDeletedOnlyAfterItsCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newClientLab(t, 1, false)
-		record := &interrupted{Record: l.rec, moment: isTenantsApproval}
-		l.record = record
-		l.lead()
-		defer l.crash()
-		l.wantOwnImage("shop", "debian", 1)
-		l.apply()
+		f := newClientFleet(t, 1, false)
+		record := &interrupted{Record: f.rec, moment: isTenantsApproval}
+		f.record = record
+		f.lead()
+		defer f.crash()
+		f.wantOwnImage("shop", "debian", 1)
+		f.apply()
 
 		var early error
 		record.do.Store(new(func() {
-			v := l.view()
+			v := f.view()
 			queued := slices.IndexFunc(v.Images(), (*cloud.Image).IsSnapshot)
 			early = v.DeleteImage(t.Context(), v.Images()[queued].ID)
 		}))
-		id, err := l.view().Snapshot(t.Context(), l.only().UUID, cloud.NewSnapshot{Name: "i"})
-		if l.must(err); early == nil || !strings.Contains(early.Error(), id+" can be deleted once its copy has ended") {
+		id, err := f.view().Snapshot(t.Context(), f.only().UUID, cloud.NewSnapshot{Name: "i"})
+		if f.must(err); early == nil || !strings.Contains(early.Error(), id+" can be deleted once its copy has ended") {
 			t.Errorf("the deletion before the approval: %v", early)
 		}
 		time.Sleep(5 * time.Minute)
-		l.wantImages(map[string]cloud.ImageStatus{id: cloud.ImageActive})
-		l.must(l.view().DeleteImage(t.Context(), id))
-		l.wantImages(map[string]cloud.ImageStatus{id: ""})
+		f.wantImages(map[string]cloud.ImageStatus{id: cloud.ImageActive})
+		f.must(f.view().DeleteImage(t.Context(), id))
+		f.wantImages(map[string]cloud.ImageStatus{id: ""})
 	})
 }

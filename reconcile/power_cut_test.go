@@ -18,41 +18,41 @@ import (
 )
 
 // withSlowGuest runs a test on one running guest that takes so long to shut down.
-func withSlowGuest(t *testing.T, shutdown time.Duration, test func(*lab)) {
+func withSlowGuest(t *testing.T, shutdown time.Duration, test func(*fleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.world = sim.New(sim.Options{Shutdown: shutdown})
-		l.opts.Times.Poll = 5 * time.Second
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		test(l)
+		f := newFleet(t, 2, true)
+		f.world = sim.New(sim.Options{Shutdown: shutdown})
+		f.opts.Times.Poll = 5 * time.Second
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		test(f)
 	})
 }
 
 // shutdowns are the changes that shut a guest down, and give nobody's word to cut its power.
-var shutdowns = map[state.Action]func(*lab){
-	state.Stop:    func(l *lab) { l.setPower(spec.Stopped) },
-	state.Shelve:  func(l *lab) { l.setPower(spec.Shelved) },
-	state.Resize:  (*lab).grow,
+var shutdowns = map[state.Action]func(*fleet){
+	state.Stop:    func(f *fleet) { f.setPower(spec.Stopped) },
+	state.Shelve:  func(f *fleet) { f.setPower(spec.Shelved) },
+	state.Resize:  (*fleet).grow,
 	state.Reboot:  ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}),
 	state.Migrate: ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}),
 }
 
 // wantCut applies, and fails unless the plan announces a cut after a minute and the operation makes it, or neither.
-func (l *lab) wantCut(action state.Action, want bool) *state.Operation {
-	l.t.Helper()
-	wanted := l.copySpec()
-	p, _, err := l.c.Plan(l.t.Context(), &wanted, plan.Options{Asks: l.asks})
-	l.must(err)
+func (f *fleet) wantCut(action state.Action, want bool) *state.Operation {
+	f.t.Helper()
+	wanted := f.copySpec()
+	p, _, err := f.c.Plan(f.t.Context(), &wanted, plan.Options{Asks: f.asks})
+	f.must(err)
 	if shown := strings.Contains(fmt.Sprint(p.Changes), "power cut if still on after 1m"); shown != want {
-		l.t.Errorf("%s: the plan shows a cut: %t\n%+v", action, shown, p.Changes)
+		f.t.Errorf("%s: the plan shows a cut: %t\n%+v", action, shown, p.Changes)
 	}
-	l.apply()
-	op := l.lastOperation(action)
+	f.apply()
+	op := f.lastOperation(action)
 	if slices.Contains(op.Steps, state.StepForced) != want || want && op.Phase != state.Done {
-		l.t.Errorf("%s: want a cut: %t, got %+v", action, want, op)
+		f.t.Errorf("%s: want a cut: %t, got %+v", action, want, op)
 	}
 	return op
 }
@@ -60,120 +60,120 @@ func (l *lab) wantCut(action state.Action, want bool) *state.Operation {
 func TestPowerIsCutOnlyOnSomebodysWord(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for action, change := range shutdowns {
-		withSlowGuest(t, 9*time.Minute, func(l *lab) {
-			if change(l); l.wantCut(action, false).Phase != state.Done {
-				l.t.Errorf("the %s didn't wait\n%s", action, l.dump())
+		withSlowGuest(t, 9*time.Minute, func(f *fleet) {
+			if change(f); f.wantCut(action, false).Phase != state.Done {
+				f.t.Errorf("the %s didn't wait\n%s", action, f.dump())
 			}
 		})
-		withSlowGuest(t, time.Hour, func(l *lab) {
-			change(l)
-			op := l.wantCut(action, false)
+		withSlowGuest(t, time.Hour, func(f *fleet) {
+			change(f)
+			op := f.wantCut(action, false)
 			if op.Phase != state.Failed || !strings.Contains(op.Error, "within 10m, and is left running") ||
-				!strings.Contains(op.Error, " -hard ") || l.runningTotal() != 1 ||
-				l.durationOf(action) > 11*time.Minute {
-				l.t.Errorf("%s: %+v\n%s", action, op, l.dump())
+				!strings.Contains(op.Error, " -hard ") || f.runningTotal() != 1 ||
+				f.durationOf(action) > 11*time.Minute {
+				f.t.Errorf("%s: %+v\n%s", action, op, f.dump())
 			}
-			l.checkInvariants()
+			f.checkInvariants()
 		})
-		withSlowGuest(t, time.Hour, func(l *lab) {
-			l.spec.Instances[0].ShutdownTimeoutWritten = true
-			l.apply()
-			change(l)
-			l.wantCut(action, true)
+		withSlowGuest(t, time.Hour, func(f *fleet) {
+			f.spec.Instances[0].ShutdownTimeoutWritten = true
+			f.apply()
+			change(f)
+			f.wantCut(action, true)
 		})
 	}
-	for action, change := range map[state.Action]func(*lab){
-		state.Terminate: func(l *lab) { l.wantInstances(0) },
-		state.Rebuild:   (*lab).newImage,
-		state.Rescue:    (*lab).rescue,
+	for action, change := range map[state.Action]func(*fleet){
+		state.Terminate: func(f *fleet) { f.wantInstances(0) },
+		state.Rebuild:   (*fleet).newImage,
+		state.Rescue:    (*fleet).rescue,
 	} {
-		withSlowGuest(t, time.Hour, func(l *lab) {
-			change(l)
-			l.wantCut(action, true)
+		withSlowGuest(t, time.Hour, func(f *fleet) {
+			change(f)
+			f.wantCut(action, true)
 		})
 	}
 }
 
 func TestHardStopOvertakesAStopOfTheBlock(t *testing.T) {
 	tier.Of(t, tier.CI)
-	withSlowGuest(t, time.Hour, func(l *lab) {
-		l.setPower(spec.Stopped)
-		l.approve()
+	withSlowGuest(t, time.Hour, func(f *fleet) {
+		f.setPower(spec.Stopped)
+		f.approve()
 		time.Sleep(2 * time.Minute)
-		l.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, time.Minute)
-		if l.runningTotal() != 0 {
-			l.t.Errorf("the hard stop waits\n%s", l.dump())
+		f.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, time.Minute)
+		if f.runningTotal() != 0 {
+			f.t.Errorf("the hard stop waits\n%s", f.dump())
 		}
-		l.checkConverged()
+		f.checkConverged()
 	})
 }
 
 func TestWrittenTimeoutEndsAWaitThatHasBegun(t *testing.T) {
 	tier.Of(t, tier.CI)
-	withSlowGuest(t, time.Hour, func(l *lab) {
-		l.setPower(spec.Stopped)
-		l.approve()
-		l.spec.Instances[0].ShutdownTimeout = 2 * time.Minute
+	withSlowGuest(t, time.Hour, func(f *fleet) {
+		f.setPower(spec.Stopped)
+		f.approve()
+		f.spec.Instances[0].ShutdownTimeout = 2 * time.Minute
 		time.Sleep(time.Minute)
-		l.approve()
-		if time.Sleep(2 * time.Minute); l.runningTotal() != 0 {
-			l.t.Errorf("the stop waits\n%s", l.dump())
+		f.approve()
+		if time.Sleep(2 * time.Minute); f.runningTotal() != 0 {
+			f.t.Errorf("the stop waits\n%s", f.dump())
 		}
 	})
 }
 
 func TestGuestThatIgnoresItsRecordedStopNeedsAttention(t *testing.T) {
 	tier.Of(t, tier.CI)
-	withSlowGuest(t, 0, func(l *lab) {
-		l.world.SetIgnoresShutdown("kvm1", "", true)
-		l.world.SetIgnoresShutdown("kvm2", "", true)
-		defer l.startDriftController(driftcontrol.Options{})()
-		l.askOfFirst(recordStop, 6*time.Hour)
-		if n := l.rec.State().Operations.Len(); l.runningTotal() != 1 || n > 15 {
-			l.t.Errorf("%d operations\n%s", n, l.dump())
+	withSlowGuest(t, 0, func(f *fleet) {
+		f.world.SetIgnoresShutdown("kvm1", "", true)
+		f.world.SetIgnoresShutdown("kvm2", "", true)
+		defer f.startDriftController(driftcontrol.Options{})()
+		f.askOfFirst(recordStop, 6*time.Hour)
+		if n := f.rec.State().Operations.Len(); f.runningTotal() != 1 || n > 15 {
+			f.t.Errorf("%d operations\n%s", n, f.dump())
 		}
-		l.expectAttention("stop_broken instance.vm[0]", "is left running; `novaplan stop -hard")
-		l.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, time.Minute)
-		l.wantFirstOff(1)
+		f.expectAttention("stop_broken instance.vm[0]", "is left running; `novaplan stop -hard")
+		f.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, time.Minute)
+		f.wantFirstOff(1)
 	})
 }
 
 func TestQuotaCutsThePowerOfATenantsGuestInADrain(t *testing.T) {
 	tier.Of(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
-		l, drained := newLabWithPinnedTenant(t)
-		defer l.kill()
-		l.world.SetIgnoresShutdown("kvm1", "", true)
-		l.spec.Instances[0].ShutdownTimeout, l.spec.Instances[0].State = spec.DefaultShutdownTimeout, spec.Stopped
-		l.approve()
-		l.spec = drained
-		l.spec.Quotas = []spec.Quota{{Stack: "shop", Limits: map[spec.Resource]int64{spec.QuotaMaxTimeout: 120}}}
-		l.approve()
-		if time.Sleep(3 * time.Minute); l.runningTotal() != 0 {
-			t.Errorf("the guest holds the drain up\n%s", l.dump())
+		f, drained := newFleetWithPinnedTenant(t)
+		defer f.kill()
+		f.world.SetIgnoresShutdown("kvm1", "", true)
+		f.spec.Instances[0].ShutdownTimeout, f.spec.Instances[0].State = spec.DefaultShutdownTimeout, spec.Stopped
+		f.approve()
+		f.spec = drained
+		f.spec.Quotas = []spec.Quota{{Stack: "shop", Limits: map[spec.Resource]int64{spec.QuotaMaxTimeout: 120}}}
+		f.approve()
+		if time.Sleep(3 * time.Minute); f.runningTotal() != 0 {
+			t.Errorf("the guest holds the drain up\n%s", f.dump())
 		}
 	})
 }
 
 func TestHardStopEndsAnUndoThatItsGuestHoldsUp(t *testing.T) {
 	tier.Of(t, tier.CI)
-	withSlowGuest(t, 0, func(l *lab) {
-		l.spec.Instances[0].Update = &spec.Update{MinHealthyTime: time.Hour}
-		l.grow()
-		l.approve()
+	withSlowGuest(t, 0, func(f *fleet) {
+		f.spec.Instances[0].Update = &spec.Update{MinHealthyTime: time.Hour}
+		f.grow()
+		f.approve()
 		time.Sleep(2 * time.Minute)
-		l.world.SetIgnoresShutdown("kvm1", "", true)
-		l.world.SetIgnoresShutdown("kvm2", "", true)
-		l.cancelOpen()
+		f.world.SetIgnoresShutdown("kvm1", "", true)
+		f.world.SetIgnoresShutdown("kvm2", "", true)
+		f.cancelOpen()
 		time.Sleep(15 * time.Minute)
-		if op := l.lastOperation(state.Resize); op.Phase.Final() || l.runningTotal() != 1 {
-			l.t.Fatalf("want the undo waiting for a running guest\n%s", l.dump())
+		if op := f.lastOperation(state.Resize); op.Phase.Final() || f.runningTotal() != 1 {
+			f.t.Fatalf("want the undo waiting for a running guest\n%s", f.dump())
 		}
-		l.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, 5*time.Minute)
-		if !l.lastOperation(state.Resize).Phase.Final() || l.runningTotal() != 0 {
-			l.t.Errorf("the advised stop hasn't helped\n%s", l.dump())
+		f.askOfFirst(plan.Ask{Action: plan.AskStop, Record: true, Hard: true}, 5*time.Minute)
+		if !f.lastOperation(state.Resize).Phase.Final() || f.runningTotal() != 0 {
+			f.t.Errorf("the advised stop hasn't helped\n%s", f.dump())
 		}
-		l.checkInvariants()
+		f.checkInvariants()
 	})
 }
 
@@ -181,26 +181,26 @@ func TestHardStopEndsAnUndoThatItsGuestHoldsUp(t *testing.T) {
 func TestWrittenDefaultTimeoutWaitsForItsLevel(t *testing.T) {
 	tier.Of(t, tier.CI)
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.startController()
-		l.beginAtFloor()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		l.spec.Instances[0].ShutdownTimeoutWritten = true
-		l.checkPlanEmpty()
-		l.apply()
-		wanted := l.copySpec()
-		_, err := l.c.Submit(t.Context(), planner.Submitted{Approval: planner.Approval{
-			Spec: &wanted, Base: l.plan().Base, Digest: l.plan().Digest, By: "test",
+		f := newFleet(t, 1, true)
+		f.startController()
+		f.beginAtFloor()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		f.spec.Instances[0].ShutdownTimeoutWritten = true
+		f.checkPlanEmpty()
+		f.apply()
+		wanted := f.copySpec()
+		_, err := f.c.Submit(t.Context(), planner.Submitted{Approval: planner.Approval{
+			Spec: &wanted, Base: f.plan().Base, Digest: f.plan().Digest, By: "test",
 		}})
-		l.must(err)
-		isRecorded := func() bool { return l.rec.State().Whole().Instances[0].ShutdownTimeoutWritten }
+		f.must(err)
+		isRecorded := func() bool { return f.rec.State().Whole().Instances[0].ShutdownTimeoutWritten }
 		if isRecorded() {
 			t.Error("older members get a field that they don't know")
 		}
-		l.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
-		if l.apply(); !isRecorded() {
+		f.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
+		if f.apply(); !isRecorded() {
 			t.Error("the timeout isn't recorded at its level")
 		}
 	})

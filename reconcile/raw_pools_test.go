@@ -34,9 +34,9 @@ var typedPools = map[string]spec.Pool{
 		Ceph: &spec.Ceph{Monitors: []string{"mon"}, User: "np", Key: spec.Secret{HMAC: []byte("k"), Sealed: []byte("k")}}},
 }
 
-// poolLab has one guest with a volume, which begins on kvm1 in pool.vms.
-type poolLab struct {
-	*lab
+// poolFleet has one guest with a volume, which begins on kvm1 in pool.vms.
+type poolFleet struct {
+	*fleet
 	trouble string
 	round   uint32
 	data    []sim.Data // what the guest must see
@@ -47,98 +47,98 @@ type poolLab struct {
 
 // onPools runs a story with a crash at each step boundary, and with lost answers. The kinds are those
 // of pool.vms and pool.other.
-func onPools(t *testing.T, story func(*poolLab), kinds ...string) {
+func onPools(t *testing.T, story func(*poolFleet), kinds ...string) {
 	for _, trouble := range []string{"crashes", "lost"} {
 		t.Run(strings.Join(kinds, "-")+"/"+trouble, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				l := newPoolLab(t, trouble, kinds)
-				l.startController()
-				defer l.kill()
-				l.settle("create")
-				l.spec.Instances[0].Host = ""
-				story(l)
-				l.checkNothingStays()
+				f := newPoolFleet(t, trouble, kinds)
+				f.startController()
+				defer f.kill()
+				f.settle("create")
+				f.spec.Instances[0].Host = ""
+				story(f)
+				f.checkNothingStays()
 			})
 		})
 	}
 }
 
-func newPoolLab(t *testing.T, trouble string, kinds []string) *poolLab {
-	l := &poolLab{lab: newLab(t, 3, false), trouble: trouble, data: make([]sim.Data, 2), crash: make(chan chan struct{})}
-	l.spec.Pools = nil
+func newPoolFleet(t *testing.T, trouble string, kinds []string) *poolFleet {
+	f := &poolFleet{fleet: newFleet(t, 3, false), trouble: trouble, data: make([]sim.Data, 2), crash: make(chan chan struct{})}
+	f.spec.Pools = nil
 	for i, kind := range kinds {
 		p := typedPools[kind]
 		p.Name = []string{"vms", "other"}[i]
 		p.Address = spec.NewAddress("pool", p.Name)
-		l.spec.Pools = append(l.spec.Pools, p)
+		f.spec.Pools = append(f.spec.Pools, p)
 	}
 	if slices.Contains(kinds, "san") {
-		l.spec.Fencing.Leases = "/srv/leases"
+		f.spec.Fencing.Leases = "/srv/leases"
 	}
-	l.opts.Unseal = func(s spec.Secret) (string, error) { return string(s.Sealed), nil }
-	l.opts.Blocklist = l.world
-	l.opts.Images.(reconcile.Images).Source = disk.Simulated{Size: 1 << 20, VirtualSize: 2 << 20}
-	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+	f.opts.Unseal = func(s spec.Secret) (string, error) { return string(s.Sealed), nil }
+	f.opts.Blocklist = f.world
+	f.opts.Images.(reconcile.Images).Source = disk.Simulated{Size: 1 << 20, VirtualSize: 2 << 20}
+	f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		at := fmt.Sprint(op.ID, step, when)
-		if _, known := l.passed.Load(at); !known && l.armed.Swap(false) {
-			l.passed.Store(at, true)
+		if _, known := f.passed.Load(at); !known && f.armed.Swap(false) {
+			f.passed.Store(at, true)
 			over := make(chan struct{})
-			l.crash <- over
+			f.crash <- over
 			<-over
 		}
 	}
-	l.spec.Flavors[0].Disk = 5 // No size is a whole number of extents.
-	l.allowHotResize()
-	l.wantInstances(1)
-	l.volumes(3, 0)
-	l.spec.Instances[0].Host = "host.kvm1"
-	return l
+	f.spec.Flavors[0].Disk = 5 // No size is a whole number of extents.
+	f.allowHotResize()
+	f.wantInstances(1)
+	f.volumes(3, 0)
+	f.spec.Instances[0].Host = "host.kvm1"
+	return f
 }
 
-// settle applies the spec under the lab's trouble, compares the guest's disks, and has it write to them again.
-func (l *poolLab) settle(what string, asks ...plan.Ask) {
-	l.t.Helper()
+// settle applies the spec under the fleet's trouble, compares the guest's disks, and has it write to them again.
+func (f *poolFleet) settle(what string, asks ...plan.Ask) {
+	f.t.Helper()
 	time.Sleep(time.Second)
-	if l.trouble == "lost" {
-		l.world.Inject(sim.Fault{Kind: sim.Lose, Method: "CreateVolume", Times: 1})
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnknown, Method: "CopyVolume", Times: 1})
+	if f.trouble == "lost" {
+		f.world.Inject(sim.Fault{Kind: sim.Lose, Method: "CreateVolume", Times: 1})
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnknown, Method: "CopyVolume", Times: 1})
 	}
-	l.asks = asks
-	l.armed.Store(l.trouble == "crashes")
-	for ids := l.approve(); l.crashesDuring(ids); {
-		l.armed.Store(true)
-		l.startController()
+	f.asks = asks
+	f.armed.Store(f.trouble == "crashes")
+	for ids := f.approve(); f.crashesDuring(ids); {
+		f.armed.Store(true)
+		f.startController()
 	}
-	l.armed.Store(false)
-	l.world.ClearFaults("")
-	l.apply()
-	_ = l.c.Housekeeping(l.t.Context()) // It fails while a host is down.
-	l.checkConvergedOnOldDisks()
-	if len(l.spec.Instances) > 0 && l.only() != nil && l.only().Rescue == "" {
-		if got := l.readAll(); !slices.Equal(got, l.data) {
-			l.t.Errorf("it sees %v, want %v", got, l.data)
+	f.armed.Store(false)
+	f.world.ClearFaults("")
+	f.apply()
+	_ = f.c.Housekeeping(f.t.Context()) // It fails while a host is down.
+	f.checkConvergedOnOldDisks()
+	if len(f.spec.Instances) > 0 && f.only() != nil && f.only().Rescue == "" {
+		if got := f.readAll(); !slices.Equal(got, f.data) {
+			f.t.Errorf("it sees %v, want %v", got, f.data)
 		}
-		l.round++
-		if !l.only().Stopped {
-			l.data = l.writeAll(l.round)
+		f.round++
+		if !f.only().Stopped {
+			f.data = f.writeAll(f.round)
 		}
 	}
-	if l.t.Failed() {
-		l.t.Fatalf("after %s:\n%s", what, l.dump())
+	if f.t.Failed() {
+		f.t.Fatalf("after %s:\n%s", what, f.dump())
 	}
 }
 
-func (l *poolLab) crashesDuring(ids []string) bool {
-	ctx, cancel := context.WithTimeout(l.t.Context(), time.Hour)
+func (f *poolFleet) crashesDuring(ids []string) bool {
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Hour)
 	defer cancel()
-	settled, c := make(chan error, 1), l.c
+	settled, c := make(chan error, 1), f.c
 	go func() { settled <- c.AwaitOperations(ctx, ids) }()
 	select {
-	case over := <-l.crash:
-		l.stop()
+	case over := <-f.crash:
+		f.stop()
 		close(over)
-		l.kill()
+		f.kill()
 		return true
 	case <-settled:
 		return false
@@ -146,32 +146,32 @@ func (l *poolLab) crashesDuring(ids []string) bool {
 }
 
 // checkNothingStays removes everything from the spec. Only the markers of images may outlast their retention.
-func (l *poolLab) checkNothingStays() {
-	l.wantInstances(0)
-	l.volumes(0)
+func (f *poolFleet) checkNothingStays() {
+	f.wantInstances(0)
+	f.volumes(0)
 	var discards []plan.Ask
-	for _, s := range l.rec.State().Snapshots.All() {
+	for _, s := range f.rec.State().Snapshots.All() {
 		discards = append(discards, plan.Ask{Action: plan.AskDiscard, Instance: s.Address})
 	}
-	l.settle("the end", discards...)
-	for id, trash := range l.rec.State().Trash.All() {
+	f.settle("the end", discards...)
+	for id, trash := range f.rec.State().Trash.All() {
 		if trash.Newer { // It stays until somebody decides.
-			_, err := l.c.EmptyTrash(l.t.Context(), planner.PurgeRequest{Trash: []string{id}, Confirmed: "default"})
-			l.must(err)
+			_, err := f.c.EmptyTrash(f.t.Context(), planner.PurgeRequest{Trash: []string{id}, Confirmed: "default"})
+			f.must(err)
 		}
 	}
-	l.passDays(4)
-	for _, d := range l.world.Truth().Disks {
+	f.passDays(4)
+	for _, d := range f.world.Truth().Disks {
 		if !strings.HasSuffix(d.Path, ".ok") && !isMarker(d) {
-			l.t.Errorf("%s is left on %q", d.Path, d.Host)
+			f.t.Errorf("%s is left on %q", d.Path, d.Host)
 		}
 	}
 }
 
-func (l *poolLab) become(power spec.Power) {
-	l.t.Helper()
-	l.setPower(power)
-	l.settle(string(power))
+func (f *poolFleet) become(power spec.Power) {
+	f.t.Helper()
+	f.setPower(power)
+	f.settle(string(power))
 }
 
 func askVM(action plan.AskAction) plan.Ask {
@@ -179,128 +179,128 @@ func askVM(action plan.AskAction) plan.Ask {
 }
 
 // loseHost fences the guest's host, and brings it back afterwards.
-func (l *poolLab) loseHost(asks ...plan.Ask) {
-	l.t.Helper()
-	n := slices.IndexFunc(l.spec.Hosts, func(h spec.Host) bool { return h.Address == l.only().Host })
-	l.killHost(n + 1)
+func (f *poolFleet) loseHost(asks ...plan.Ask) {
+	f.t.Helper()
+	n := slices.IndexFunc(f.spec.Hosts, func(h spec.Host) bool { return h.Address == f.only().Host })
+	f.killHost(n + 1)
 	time.Sleep(5 * time.Minute)
 	// Only `fence -by-hand` frees a pool whose manager has left a change unanswered.
-	byHand := planner.FenceRequest{Host: l.only().Host, ByHand: true}
-	manager := l.rec.State().ManagerOf(l.only().Pool.Path)
+	byHand := planner.FenceRequest{Host: f.only().Host, ByHand: true}
+	manager := f.rec.State().ManagerOf(f.only().Pool.Path)
 	blocksPool := manager.Host == byHand.Host && manager.Unanswered > 0
 	if blocksPool {
-		l.must(l.c.Fence(l.t.Context(), byHand))
+		f.must(f.c.Fence(f.t.Context(), byHand))
 	}
-	l.settle("the loss of its host", asks...)
+	f.settle("the loss of its host", asks...)
 	if len(asks) == 0 {
-		l.passDays(2) // The old config drive waits for its host without an error.
+		f.passDays(2) // The old config drive waits for its host without an error.
 	}
-	l.world.SetCondition(l.spec.Hosts[n].Name, sim.Up)
-	l.setMode(n+1, spec.ModeActive)
-	l.apply()
+	f.world.SetCondition(f.spec.Hosts[n].Name, sim.Up)
+	f.setMode(n+1, spec.ModeActive)
+	f.apply()
 	if blocksPool {
-		l.must(l.c.Unfence(l.t.Context(), byHand))
+		f.must(f.c.Unfence(f.t.Context(), byHand))
 	}
-	l.must(l.c.Housekeeping(l.t.Context()))
+	f.must(f.c.Housekeeping(f.t.Context()))
 }
 
 // extend does what an administrator must do before a disk can grow.
-func (l *poolLab) extend(disk int, size spec.MiB) {
-	if in := l.only(); !in.Pool.Traits().Grows {
-		l.must(l.world.ExtendVolume(l.hostName(in.Host), in.BackedUpDisks()[disk].Path, int64(size)<<20))
+func (f *poolFleet) extend(disk int, size spec.MiB) {
+	if in := f.only(); !in.Pool.Traits().Grows {
+		f.must(f.world.ExtendVolume(f.hostName(in.Host), in.BackedUpDisks()[disk].Path, int64(size)<<20))
 	}
 }
 
-var poolStories = map[string]func(*poolLab){
-	"moves": func(l *poolLab) {
-		l.spec.Images = append(l.spec.Images, spec.Image{Address: "image.iso", Name: "iso", Location: "/a.iso",
+var poolStories = map[string]func(*poolFleet){
+	"moves": func(f *poolFleet) {
+		f.spec.Images = append(f.spec.Images, spec.Image{Address: "image.iso", Name: "iso", Location: "/a.iso",
 			Format: spec.FormatISO, Checksum: "sha256:" + strings.Repeat("3", 64)})
-		l.spec.Instances[0].CDROMs = []spec.CDROM{{Image: "image.iso"}}
-		l.settle("a new drive")
-		l.settle("a cold migration", plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
-		l.settle("a live migration", askVM(plan.AskMigrate))
-		if l.spec.Pools[0].Shared {
-			before := l.readConfigDrive()
-			if l.loseHost(); l.readConfigDrive() != before {
-				l.t.Error("the evacuation has changed its config drive")
+		f.spec.Instances[0].CDROMs = []spec.CDROM{{Image: "image.iso"}}
+		f.settle("a new drive")
+		f.settle("a cold migration", plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
+		f.settle("a live migration", askVM(plan.AskMigrate))
+		if f.spec.Pools[0].Shared {
+			before := f.readConfigDrive()
+			if f.loseHost(); f.readConfigDrive() != before {
+				f.t.Error("the evacuation has changed its config drive")
 			}
 		}
 	},
-	"reinstalled host": func(l *poolLab) {
-		in, before := l.only(), l.readConfigDrive()
+	"reinstalled host": func(f *poolFleet) {
+		in, before := f.only(), f.readConfigDrive()
 		drive := in.Disks[slices.IndexFunc(in.Disks, in.IsLooseDrive)]
-		l.loseDomains()
-		l.must(l.openHost(1).DeleteVolume(l.t.Context(), disk.HostPool(in.PoolOf(drive)), path.Base(drive.Path)))
-		if l.settle("the loss of its domain and config drive"); l.readConfigDrive() != before {
-			l.t.Error("its config drive has changed")
+		f.loseDomains()
+		f.must(f.openHost(1).DeleteVolume(f.t.Context(), disk.HostPool(in.PoolOf(drive)), path.Base(drive.Path)))
+		if f.settle("the loss of its domain and config drive"); f.readConfigDrive() != before {
+			f.t.Error("its config drive has changed")
 		}
 	},
-	"kept source": func(l *poolLab) {
-		l.requireResizeConfirmation()
-		l.settle("an edit")
-		root := l.data[0]
-		l.settle("a cold migration", plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
-		if !l.spec.Pools[0].Shared {
-			l.data[0] = root
+	"kept source": func(f *poolFleet) {
+		f.requireResizeConfirmation()
+		f.settle("an edit")
+		root := f.data[0]
+		f.settle("a cold migration", plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
+		if !f.spec.Pools[0].Shared {
+			f.data[0] = root
 		}
-		l.settle("its revert", askVM(plan.AskRevert))
+		f.settle("its revert", askVM(plan.AskRevert))
 	},
-	"exchanges": func(l *poolLab) {
-		root := l.data[0]
-		l.data[0] = sim.Data{}
-		l.settle("a rebuild", askVM(plan.AskRebuild))
-		l.data[0] = root
-		l.settle("its revert", askVM(plan.AskRevert))
-		l.rescue()
-		l.settle("a rescue")
-		l.become(spec.Running)
-		l.become(spec.Shelved)
-		l.become(spec.Running)
-		blocks := l.spec.Instances
-		l.spec.Instances = nil
-		l.settle("a termination")
-		l.spec.Instances = blocks
-		l.settle("an undelete", askVM(plan.AskUndelete))
+	"exchanges": func(f *poolFleet) {
+		root := f.data[0]
+		f.data[0] = sim.Data{}
+		f.settle("a rebuild", askVM(plan.AskRebuild))
+		f.data[0] = root
+		f.settle("its revert", askVM(plan.AskRevert))
+		f.rescue()
+		f.settle("a rescue")
+		f.become(spec.Running)
+		f.become(spec.Shelved)
+		f.become(spec.Running)
+		blocks := f.spec.Instances
+		f.spec.Instances = nil
+		f.settle("a termination")
+		f.spec.Instances = blocks
+		f.settle("an undelete", askVM(plan.AskUndelete))
 	},
-	"sizes": func(l *poolLab) {
-		l.extend(0, 12)
-		l.extend(1, 16)
-		l.grow()
-		l.volumes(16, 0)
-		l.spec.Flavors[1].Disk, l.spec.Flavors[1].Swap = 12, 0
-		l.settle("a hot resize")
-		l.spec.Flavors = append(l.spec.Flavors,
+	"sizes": func(f *poolFleet) {
+		f.extend(0, 12)
+		f.extend(1, 16)
+		f.grow()
+		f.volumes(16, 0)
+		f.spec.Flavors[1].Disk, f.spec.Flavors[1].Swap = 12, 0
+		f.settle("a hot resize")
+		f.spec.Flavors = append(f.spec.Flavors,
 			spec.Flavor{Address: "flavor.slim", Name: "slim", VCPUs: 1, RAM: 512, Disk: 12})
-		l.spec.Instances[0].Flavor = "flavor.slim"
-		l.requireResizeConfirmation()
-		root := l.data[0]
-		l.settle("a revertible resize")
-		l.data[0] = root
-		l.settle("its revert", askVM(plan.AskRevert))
+		f.spec.Instances[0].Flavor = "flavor.slim"
+		f.requireResizeConfirmation()
+		root := f.data[0]
+		f.settle("a revertible resize")
+		f.data[0] = root
+		f.settle("its revert", askVM(plan.AskRevert))
 	},
-	"backups": func(l *poolLab) {
-		l.keepBackups()
-		l.settle("a backup", backUp)
-		saved := slices.Clone(l.data)
-		l.backUpBecause("", "")
-		l.data = saved
-		l.settle("a restore", restoreLatest)
-		l.data = saved
-		l.loseHost(restoreLatest)
+	"backups": func(f *poolFleet) {
+		f.keepBackups()
+		f.settle("a backup", backUp)
+		saved := slices.Clone(f.data)
+		f.backUpBecause("", "")
+		f.data = saved
+		f.settle("a restore", restoreLatest)
+		f.data = saved
+		f.loseHost(restoreLatest)
 	},
-	"copies": func(l *poolLab) {
-		l.spec.Volumes = append(l.spec.Volumes,
+	"copies": func(f *poolFleet) {
+		f.spec.Volumes = append(f.spec.Volumes,
 			spec.Volume{Address: "volume.made", Name: "made", Size: 7, Pool: "pool.vms", Image: "image.debian"})
-		root := l.data[0]
-		l.settle("a snapshot", takeGold)
-		l.bootGold("pool.vms", root)
-		if l.passDays(2); !slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool {
+		root := f.data[0]
+		f.settle("a snapshot", takeGold)
+		f.bootGold("pool.vms", root)
+		if f.passDays(2); !slices.ContainsFunc(f.world.Truth().Disks, func(d sim.DiskTruth) bool {
 			return strings.Contains(d.Path, debianFile) && d.Bytes == 512 // the marker of a complete image
 		}) {
-			l.t.Error("the image of a guest was retired")
+			f.t.Error("the image of a guest was retired")
 		}
-		l.data[0] = root
-		l.settle("a restore", restoreGold)
+		f.data[0] = root
+		f.settle("a restore", restoreGold)
 	},
 }
 
@@ -309,28 +309,28 @@ var (
 	restoreGold = plan.Ask{Action: plan.AskRestore, Instance: "instance.vm[0]", Snapshot: "gold"}
 )
 
-func (l *poolLab) readConfigDrive() string {
-	in := l.only()
+func (f *poolFleet) readConfigDrive() string {
+	in := f.only()
 	d := in.Disks[slices.IndexFunc(in.Disks, in.IsLooseDrive)]
 	var content strings.Builder
-	h := l.world.OpenDirect(l.hostName(in.Host))
-	l.must(disk.At(in.Host, in.PoolOf(d), d.Path).Download(l.t.Context(), h, &content, nil))
+	h := f.world.OpenDirect(f.hostName(in.Host))
+	f.must(disk.At(in.Host, in.PoolOf(d), d.Path).Download(f.t.Context(), h, &content, nil))
 	return content.String()
 }
 
 // bootGold builds a guest from the snapshot, on another host.
-func (l *poolLab) bootGold(pool spec.Address, want sim.Data) {
-	l.t.Helper()
-	in := l.spec.Instances[0]
+func (f *poolFleet) bootGold(pool spec.Address, want sim.Data) {
+	f.t.Helper()
+	in := f.spec.Instances[0]
 	in.Address, in.Name, in.Image, in.Pool, in.Host, in.Attach = "instance.copy", "copy", "snapshot.gold", pool,
 		"host.kvm2", nil
 	in.Flavor = "flavor.roomy"
-	l.spec.Flavors = append(l.spec.Flavors, spec.Flavor{Address: in.Flavor, Name: "roomy", VCPUs: 1, RAM: 512, Disk: 9})
-	l.spec.Instances = append(l.spec.Instances, in)
-	l.settle("a boot from the snapshot")
-	made, _ := l.rec.State().Instances.Get("instance.copy")
-	if got, err := l.world.ReadDisk("kvm2", made.UUID, 0); err != nil || got != want {
-		l.t.Errorf("a guest from the snapshot sees %v, want %v: %v", got, want, err)
+	f.spec.Flavors = append(f.spec.Flavors, spec.Flavor{Address: in.Flavor, Name: "roomy", VCPUs: 1, RAM: 512, Disk: 9})
+	f.spec.Instances = append(f.spec.Instances, in)
+	f.settle("a boot from the snapshot")
+	made, _ := f.rec.State().Instances.Get("instance.copy")
+	if got, err := f.world.ReadDisk("kvm2", made.UUID, 0); err != nil || got != want {
+		f.t.Errorf("a guest from the snapshot sees %v, want %v: %v", got, want, err)
 	}
 }
 
@@ -349,28 +349,28 @@ func TestOperationsOnEachTypeOfPool(t *testing.T) {
 // The guest and its volume change places, so each pair of pools is crossed in both directions.
 func TestDisksChangeTheirTypeOfPool(t *testing.T) {
 	for _, pair := range []string{"own rbd", "rbd nfs", "own lvm", "lvm own", "lvm nfs", "lvm rbd", "rbd san"} {
-		onPools(t, func(l *poolLab) {
-			gold := l.data[0]
-			l.settle("a snapshot", takeGold)
-			l.spec.Volumes[0].Pool = "pool.other"
-			l.settle("a move of the volume")
-			l.become(spec.Shelved)
-			l.become(spec.Running)
-			l.swapPools()
-			l.settle("a move while it runs")
-			root := l.data[0]
-			l.data[0] = gold
-			l.settle("a restore", restoreGold)
-			l.become(spec.Stopped)
-			l.swapPools()
-			l.settle("a move while it is off")
-			l.become(spec.Running)
-			l.data[0] = root
-			l.settle("a revert", revertLatest)
-			if got := l.only().Pool.Path; got != l.spec.Pools[0].Path {
-				l.t.Errorf("it is recorded in %s", got)
+		onPools(t, func(f *poolFleet) {
+			gold := f.data[0]
+			f.settle("a snapshot", takeGold)
+			f.spec.Volumes[0].Pool = "pool.other"
+			f.settle("a move of the volume")
+			f.become(spec.Shelved)
+			f.become(spec.Running)
+			f.swapPools()
+			f.settle("a move while it runs")
+			root := f.data[0]
+			f.data[0] = gold
+			f.settle("a restore", restoreGold)
+			f.become(spec.Stopped)
+			f.swapPools()
+			f.settle("a move while it is off")
+			f.become(spec.Running)
+			f.data[0] = root
+			f.settle("a revert", revertLatest)
+			if got := f.only().Pool.Path; got != f.spec.Pools[0].Path {
+				f.t.Errorf("it is recorded in %s", got)
 			}
-			l.bootGold("pool.other", gold)
+			f.bootGold("pool.other", gold)
 		}, strings.Fields(pair)...)
 	}
 }
@@ -379,56 +379,56 @@ func TestDisksChangeTheirTypeOfPool(t *testing.T) {
 func TestWritesByHandSurviveWithoutWriteTimes(t *testing.T) {
 	for _, c := range []struct {
 		kind, step string
-		change     func(*poolLab)
+		change     func(*poolFleet)
 	}{
 		{"lvm", "start", nil},
-		{"lvm", "define", func(l *poolLab) { drainFirst(l.lab) }},
-		{"rbd", "verify", func(l *poolLab) { l.setPower(spec.Shelved) }},
+		{"lvm", "define", func(f *poolFleet) { drainFirst(f.fleet) }},
+		{"rbd", "verify", func(f *poolFleet) { f.setPower(spec.Shelved) }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newPoolLab(t, "", []string{c.kind})
-			l.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
-				if step == c.step && l.armed.Swap(false) {
+			f := newPoolFleet(t, "", []string{c.kind})
+			f.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
+				if step == c.step && f.armed.Swap(false) {
 					over := make(chan struct{})
-					l.crash <- over
+					f.crash <- over
 					<-over
 				}
 			}
-			l.startController()
-			defer l.kill()
-			if l.setPower(spec.Stopped); c.change != nil {
-				l.applyOnFirst()
-				c.change(l)
+			f.startController()
+			defer f.kill()
+			if f.setPower(spec.Stopped); c.change != nil {
+				f.applyOnFirst()
+				c.change(f)
 			}
-			if l.armed.Store(true); !l.crashesDuring(l.approve()) {
+			if f.armed.Store(true); !f.crashesDuring(f.approve()) {
 				t.Fatalf("there is no step %s", c.step)
 			}
-			h := l.world.OpenDirect("kvm1")
-			l.must(h.StartDomain(t.Context(), l.only().UUID))
-			l.data = l.writeAll(1)
-			l.must(h.DestroyDomain(t.Context(), l.only().UUID))
-			l.startController()
-			l.apply()
-			l.become(spec.Running)
+			h := f.world.OpenDirect("kvm1")
+			f.must(h.StartDomain(t.Context(), f.only().UUID))
+			f.data = f.writeAll(1)
+			f.must(h.DestroyDomain(t.Context(), f.only().UUID))
+			f.startController()
+			f.apply()
+			f.become(spec.Running)
 		})
 	}
 }
 
 func TestNoSnapshotOfGuestThatIsAheadOfTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "none", []string{"rbd"})
-		l.startController()
-		defer l.kill()
-		l.apply()
-		d := l.world.Truth().Domains[0]
+		f := newPoolFleet(t, "none", []string{"rbd"})
+		f.startController()
+		defer f.kill()
+		f.apply()
+		d := f.world.Truth().Domains[0]
 		d.Stamp.Generation += 2
-		l.must(l.world.OpenDirect(d.Host).SetStamp(t.Context(), d.UUID, *d.Stamp))
+		f.must(f.world.OpenDirect(d.Host).SetStamp(t.Context(), d.UUID, *d.Stamp))
 		time.Sleep(time.Minute)
-		l.spec.Snapshots = []spec.Snapshot{
-			{Address: "snapshot.guest", Name: "guest", Instance: l.spec.Instances[0].Address},
-			{Address: "snapshot.volume", Name: "volume", Volume: l.spec.Volumes[0].Address},
+		f.spec.Snapshots = []spec.Snapshot{
+			{Address: "snapshot.guest", Name: "guest", Instance: f.spec.Instances[0].Address},
+			{Address: "snapshot.volume", Name: "volume", Volume: f.spec.Volumes[0].Address},
 		}
-		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) == 0 {
+		if p := f.plan(); len(p.Operations) > 0 || len(p.Errors) == 0 {
 			t.Errorf("the plan: %+v", p)
 		}
 	})
@@ -437,29 +437,29 @@ func TestNoSnapshotOfGuestThatIsAheadOfTheRecord(t *testing.T) {
 func TestDeadHostLeaksNoLogicalVolume(t *testing.T) {
 	for _, host := range []int{1, 2} { // The first dies in a create, and the second as the target of a migration.
 		synctest.Test(t, func(t *testing.T) {
-			l, name := newPoolLab(t, "none", []string{"lvm"}), fmt.Sprint("kvm", host)
-			l.startController()
-			defer l.kill()
-			if vm := &l.spec.Instances[0]; host == 1 {
-				l.spec.Volumes, vm.Attach, vm.Host = nil, nil, "" // Another host would have room.
-				l.must(l.world.Do("delay kvm1 CopyVolume 1m"))
+			f, name := newPoolFleet(t, "none", []string{"lvm"}), fmt.Sprint("kvm", host)
+			f.startController()
+			defer f.kill()
+			if vm := &f.spec.Instances[0]; host == 1 {
+				f.spec.Volumes, vm.Attach, vm.Host = nil, nil, "" // Another host would have room.
+				f.must(f.world.Do("delay kvm1 CopyVolume 1m"))
 			} else {
-				l.apply()
+				f.apply()
 				vm.Host = "host.kvm2"
-				l.must(l.world.Do("stick kvm1"))
+				f.must(f.world.Do("stick kvm1"))
 			}
-			l.approve()
+			f.approve()
 			time.Sleep(20 * time.Second)
-			l.world.SetCondition(name, sim.Down)
+			f.world.SetCondition(name, sim.Down)
 			time.Sleep(10 * time.Minute)
-			l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: spec.NewAddress("host", name), ByHand: true}))
+			f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: spec.NewAddress("host", name), ByHand: true}))
 			time.Sleep(10 * time.Minute)
 			left := 0
-			for _, d := range l.world.Truth().Disks {
+			for _, d := range f.world.Truth().Disks {
 				if d.Host != name || !strings.HasPrefix(d.Path, "/dev/") || !strings.HasSuffix(d.Path, ".img") {
 					continue
 				}
-				if left++; !l.rec.State().HasInTrash(spec.NewAddress("host", name), state.Pool{Path: "/dev/local"}, d.Path) {
+				if left++; !f.rec.State().HasInTrash(spec.NewAddress("host", name), state.Pool{Path: "/dev/local"}, d.Path) {
 					t.Errorf("%s on %s is not in the trash", d.Path, name)
 				}
 			}
@@ -473,88 +473,88 @@ func TestDeadHostLeaksNoLogicalVolume(t *testing.T) {
 func TestUnshelveOnDeadHostLeaksNoCopy(t *testing.T) {
 	for _, kind := range []string{"own", "lvm"} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newPoolLab(t, "none", []string{kind})
-			l.startController()
-			defer l.kill()
-			vm := &l.spec.Instances[0]
-			l.spec.Volumes, vm.Attach = nil, nil
-			l.apply()
+			f := newPoolFleet(t, "none", []string{kind})
+			f.startController()
+			defer f.kill()
+			vm := &f.spec.Instances[0]
+			f.spec.Volumes, vm.Attach = nil, nil
+			f.apply()
 			vm.State = spec.Shelved
-			l.apply()
+			f.apply()
 			vm.State, vm.Host = spec.Running, "host.kvm3"
-			l.must(l.world.Do("delay kvm3 UploadVolume 1m"))
-			l.approve()
+			f.must(f.world.Do("delay kvm3 UploadVolume 1m"))
+			f.approve()
 			time.Sleep(20 * time.Second)
-			l.world.SetCondition("kvm3", sim.Down)
+			f.world.SetCondition("kvm3", sim.Down)
 			time.Sleep(10 * time.Minute)
-			l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm3", ByHand: true}))
+			f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm3", ByHand: true}))
 			time.Sleep(10 * time.Minute)
 			left := 0
-			for _, d := range l.world.Truth().Disks {
+			for _, d := range f.world.Truth().Disks {
 				if d.Host != "kvm3" || !strings.Contains(d.Name, "-root-") {
 					continue
 				}
-				if left++; !l.rec.State().HasInTrash("host.kvm3", state.Pool{Path: path.Dir(d.Path)}, d.Path) {
-					t.Errorf("%s is not in the trash\n%s", d.Path, l.dump())
+				if left++; !f.rec.State().HasInTrash("host.kvm3", state.Pool{Path: path.Dir(d.Path)}, d.Path) {
+					t.Errorf("%s is not in the trash\n%s", d.Path, f.dump())
 				}
 			}
 			vm.Host = "host.kvm1"
-			if l.apply(); left != 1 || l.runningTotal() != 1 {
-				t.Errorf("%s: %d copies are left, and %d guests run\n%s", kind, left, l.runningTotal(), l.dump())
+			if f.apply(); left != 1 || f.runningTotal() != 1 {
+				t.Errorf("%s: %d copies are left, and %d guests run\n%s", kind, left, f.runningTotal(), f.dump())
 			}
 		})
 	}
 }
 
 func TestDeadHostLeaksNoReplacement(t *testing.T) {
-	for name, change := range map[string]func(*poolLab){
-		"rebuild": func(l *poolLab) { l.asks = []plan.Ask{askVM(plan.AskRebuild)} },
-		"rescue":  func(l *poolLab) { l.rescue() },
-		"restore": func(l *poolLab) {
-			l.settle("a snapshot",
+	for name, change := range map[string]func(*poolFleet){
+		"rebuild": func(f *poolFleet) { f.asks = []plan.Ask{askVM(plan.AskRebuild)} },
+		"rescue":  func(f *poolFleet) { f.rescue() },
+		"restore": func(f *poolFleet) {
+			f.settle("a snapshot",
 				plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]", Name: "s", AllDisks: true})
-			l.asks = []plan.Ask{{Action: plan.AskRestore, Instance: "instance.vm[0]", Snapshot: "snapshot.s"}}
+			f.asks = []plan.Ask{{Action: plan.AskRestore, Instance: "instance.vm[0]", Snapshot: "snapshot.s"}}
 		},
-		"another pool": func(l *poolLab) { l.spec.Volumes[0].Pool = "pool.other" },
-		"another pool for a detached volume": func(l *poolLab) {
-			l.spec.Instances[0].Attach = nil
-			l.apply()
-			l.spec.Volumes[0].Pool = "pool.other"
+		"another pool": func(f *poolFleet) { f.spec.Volumes[0].Pool = "pool.other" },
+		"another pool for a detached volume": func(f *poolFleet) {
+			f.spec.Instances[0].Attach = nil
+			f.apply()
+			f.spec.Volumes[0].Pool = "pool.other"
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newPoolLab(t, "none", []string{"lvm", "own"})
-			l.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
+			f := newPoolFleet(t, "none", []string{"lvm", "own"})
+			f.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
 				if step == "switch" {
-					l.world.SetCondition("kvm1", sim.Down)
+					f.world.SetCondition("kvm1", sim.Down)
 				}
 			}
-			l.startController()
-			defer l.kill()
-			l.apply()
-			change(l)
+			f.startController()
+			defer f.kill()
+			f.apply()
+			change(f)
 			old := map[string]bool{}
-			for _, d := range l.world.Truth().Disks {
+			for _, d := range f.world.Truth().Disks {
 				old[d.Path] = true
 			}
-			l.must(l.world.Do("delay kvm1 CopyVolume 1m"))
-			l.approve()
+			f.must(f.world.Do("delay kvm1 CopyVolume 1m"))
+			f.approve()
 			time.Sleep(20 * time.Second)
-			l.world.SetCondition("kvm1", sim.Down)
-			l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+			f.world.SetCondition("kvm1", sim.Down)
+			f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
 			time.Sleep(10 * time.Minute)
 			left := 0
-			for _, d := range l.world.Truth().Disks {
-				isTrash := l.rec.State().HasInTrash("host.kvm1", state.Pool{Path: path.Dir(d.Path)}, d.Path)
+			for _, d := range f.world.Truth().Disks {
+				isTrash := f.rec.State().HasInTrash("host.kvm1", state.Pool{Path: path.Dir(d.Path)}, d.Path)
 				if isTrash {
 					left++
 				}
 				if isTrash == old[d.Path] && !strings.HasPrefix(d.Name, "np-image") {
-					t.Errorf("%s: %s is in the trash: %t\n%s", name, d.Path, isTrash, l.dump())
+					t.Errorf("%s: %s is in the trash: %t\n%s", name, d.Path, isTrash, f.dump())
 				}
 			}
 			if left == 0 {
-				t.Errorf("%s has left nothing\n%s", name, l.dump())
+				t.Errorf("%s has left nothing\n%s", name, f.dump())
 			}
 		})
 	}
@@ -563,26 +563,26 @@ func TestDeadHostLeaksNoReplacement(t *testing.T) {
 // If the host never comes back, the copy is all that is left of the disk.
 func TestCompleteCopyOutlivesDeadHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newPoolLab(t, "none", []string{"lvm", "nfs"})
-		l.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
+		f := newPoolFleet(t, "none", []string{"lvm", "nfs"})
+		f.opts.Trace = func(_ state.Operation, step string, _ operation.TracePoint) {
 			if step == "switch" {
-				l.world.SetCondition("kvm1", sim.Down)
+				f.world.SetCondition("kvm1", sim.Down)
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.apply()
-		l.spec.Volumes[0].Pool = "pool.other"
-		l.approve()
+		f.startController()
+		defer f.kill()
+		f.apply()
+		f.spec.Volumes[0].Pool = "pool.other"
+		f.approve()
 		time.Sleep(time.Minute)
-		l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+		f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
 		time.Sleep(10 * time.Minute)
-		st := l.rec.State()
+		st := f.rec.State()
 		if len(st.Running()) > 0 || st.Trash.Len() != 1 {
-			t.Fatalf("the move goes on, or the trash has more or less than its copy\n%s", l.dump())
+			t.Fatalf("the move goes on, or the trash has more or less than its copy\n%s", f.dump())
 		}
 		for _, trash := range st.Trash.All() {
-			if trash.Over(time.Now().AddDate(100, 0, 0)) || trash.Instance != l.spec.Volumes[0].Address {
+			if trash.Over(time.Now().AddDate(100, 0, 0)) || trash.Instance != f.spec.Volumes[0].Address {
 				t.Errorf("the copy expires, or isn't listed under its volume: %+v", trash)
 			}
 		}
@@ -596,44 +596,44 @@ func TestLogicalVolumeNeverGetsAnEarlierName(t *testing.T) {
 	for _, saved := range []string{"before the approval", "after the approval", "during the create", "never"} {
 		t.Run(saved, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newPoolLab(t, "none", []string{"san"})
-				l.spec.Flavors[0].Ephemeral, l.spec.Flavors[0].Swap = 5, 5
-				l.startController()
-				defer func() { l.kill() }()
-				l.volumes(0)
-				guest := l.spec.Instances
-				l.spec.Instances = nil
-				l.apply()
-				archives := map[string]state.State{"before the approval": l.rec.State()}
-				l.spec.Instances = guest
-				l.must(l.world.Do("delay kvm1 CopyVolume 1m"))
-				l.approve()
-				archives["after the approval"] = l.rec.State()
+				f := newPoolFleet(t, "none", []string{"san"})
+				f.spec.Flavors[0].Ephemeral, f.spec.Flavors[0].Swap = 5, 5
+				f.startController()
+				defer func() { f.kill() }()
+				f.volumes(0)
+				guest := f.spec.Instances
+				f.spec.Instances = nil
+				f.apply()
+				archives := map[string]state.State{"before the approval": f.rec.State()}
+				f.spec.Instances = guest
+				f.must(f.world.Do("delay kvm1 CopyVolume 1m"))
+				f.approve()
+				archives["after the approval"] = f.rec.State()
 				time.Sleep(20 * time.Second)
-				archives["during the create"] = l.rec.State()
+				archives["during the create"] = f.rec.State()
 				time.Sleep(10 * time.Minute)
-				l.apply()
-				first := l.only()
+				f.apply()
+				first := f.only()
 
-				l.spec.Instances = nil
-				l.apply()
-				l.passDays(4)
+				f.spec.Instances = nil
+				f.apply()
+				f.passDays(4)
 				if old, ok := archives[saved]; ok {
-					l.kill()
-					l.restore(old)
+					f.kill()
+					f.restore(old)
 				} else {
-					l.loseRecord()
+					f.loseRecord()
 				}
 				time.Sleep(time.Hour)
-				l.takeover()
-				l.spec.Instances = guest
-				l.apply()
-				for _, d := range l.only().Disks {
+				f.takeover()
+				f.spec.Instances = guest
+				f.apply()
+				for _, d := range f.only().Disks {
 					if slices.ContainsFunc(first.Disks, func(old state.Disk) bool { return old.Path == d.Path }) {
 						t.Errorf("both guests got %s", d.Path)
 					}
 				}
-				if found := l.world.Truth().Violations; len(found) > 0 {
+				if found := f.world.Truth().Violations; len(found) > 0 {
 					t.Errorf("%+v", found)
 				}
 			})

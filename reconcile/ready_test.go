@@ -2,7 +2,6 @@ package reconcile_test
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -21,77 +20,32 @@ import (
 )
 
 // withChecks sets up two guests with a ready block.
-func withChecks(l *lab) {
-	l.wantInstances(2)
-	l.check(nil)
+func withChecks(f *fleet) {
+	f.wantInstances(2)
+	f.check(nil)
 }
 
-// check gives all instances a ready block, and an update block unless that is nil.
-func (l *lab) check(update *spec.Update) {
-	for i := range l.spec.Instances {
-		l.spec.Instances[i].Ready, l.spec.Instances[i].Update = &spec.Ready{Serial: "login:", HTTP: "/"}, update
+// newCheckedFleet returns three guests with a ready block, which are all on kvm1.
+func newCheckedFleet(t *testing.T, update *spec.Update) *fleet {
+	f := newFleet(t, 1, false)
+	images := f.opts.Images.(reconcile.Images)
+	images.Open = f.opts.Unseal
+	f.opts.Images = images
+	f.startController()
+	f.wantInstances(3)
+	f.check(update)
+	f.apply()
+	f.kept = map[string]bool{}
+	for _, path := range f.disks() { // They may go back to these.
+		f.kept[path] = true
 	}
-}
-
-// failBoots makes the next n boots on each host never get ready.
-func (l *lab) failBoots(n int) {
-	for _, h := range l.spec.Hosts {
-		l.world.SetFailingBoots(h.Name, n)
-	}
-}
-
-// newCheckedLab returns three guests with a ready block, which are all on kvm1.
-func newCheckedLab(t *testing.T, update *spec.Update) *lab {
-	l := newLab(t, 1, false)
-	images := l.opts.Images.(reconcile.Images)
-	images.Open = l.opts.Unseal
-	l.opts.Images = images
-	l.startController()
-	l.wantInstances(3)
-	l.check(update)
-	l.apply()
-	l.kept = map[string]bool{}
-	for _, path := range l.disks() { // They may go back to these.
-		l.kept[path] = true
-	}
-	return l
-}
-
-// boots returns how often each guest has been started.
-func (l *lab) boots() (all []int) {
-	domains := l.world.Truth().Domains
-	for i := range l.spec.Instances {
-		for _, d := range domains {
-			if d.Stamp != nil && d.Stamp.Address == string(l.spec.Instances[i].Address) {
-				all = append(all, d.Starts)
-			}
-		}
-	}
-	return all
-}
-
-func (l *lab) wantBoots(want ...int) {
-	l.t.Helper()
-	if got := l.boots(); !slices.Equal(got, want) {
-		l.t.Errorf("the guests were started %v times, want %v\n%s", got, want, l.dump())
-	}
-}
-
-func (l *lab) wantSetback(a spec.Address, want string) {
-	l.t.Helper()
-	got := "none"
-	if in, _ := l.rec.State().Instances.Get(string(a)); in.Setback != nil {
-		got = fmt.Sprintf("away %t, reverted %t, halts %t", in.Setback.Away, in.Setback.Reverted, in.Setback.HasHalted())
-	}
-	if got != want {
-		l.t.Errorf("the setback of %s is %q, want %q\n%s", a, got, want, l.dump())
-	}
+	return f
 }
 
 // unattended returns the actions that a controller or a watcher would take by itself.
-func (l *lab) unattended() (actions []state.Action) {
-	p, _, err := l.c.Plan(l.t.Context(), nil, plan.Options{Unasked: true})
-	l.must(err)
+func (f *fleet) unattended() (actions []state.Action) {
+	p, _, err := f.c.Plan(f.t.Context(), nil, plan.Options{Unasked: true})
+	f.must(err)
 	for _, op := range p.Operations {
 		actions = append(actions, op.Action)
 	}
@@ -99,42 +53,42 @@ func (l *lab) unattended() (actions []state.Action) {
 }
 
 // checkOneAway fails if operations that take guests away, or wait for them, have overlapped.
-func (l *lab) checkOneAway(since time.Time) {
-	l.t.Helper()
-	for _, a := range l.rec.State().Operations.All() {
-		for _, b := range l.rec.State().Operations.All() {
+func (f *fleet) checkOneAway(since time.Time) {
+	f.t.Helper()
+	for _, a := range f.rec.State().Operations.All() {
+		for _, b := range f.rec.State().Operations.All() {
 			if a.Instance != b.Instance && a.Block != "" && b.Block != "" && !a.Started.Before(since) &&
 				!b.Started.IsZero() && a.Started.Before(b.Ended) && b.Started.Before(a.Ended) {
-				l.t.Errorf("the %s of %s began during the %s of %s", b.Action, b.Instance, a.Action, a.Instance)
+				f.t.Errorf("the %s of %s began during the %s of %s", b.Action, b.Instance, a.Action, a.Instance)
 			}
 		}
 	}
 }
 
-var brokenEdits = map[string]func(*lab){"image": (*lab).newImage, "size": (*lab).grow}
+var brokenEdits = map[string]func(*fleet){"image": (*fleet).newImage, "size": (*fleet).grow}
 
 func TestUnreadyGuestHaltsTheRollout(t *testing.T) {
 	for name, edit := range brokenEdits {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newCheckedLab(t, nil)
-				defer l.kill()
-				edit(l)
-				l.failBoots(1)
-				l.apply()
-				l.wantBoots(2, 1, 1)
-				l.wantSetback("instance.vm[0]", "away true, reverted false, halts true")
-				if got := l.unattended(); !slices.Equal(got, []state.Action{state.CheckReady}) {
+				f := newCheckedFleet(t, nil)
+				defer f.kill()
+				edit(f)
+				f.failBoots(1)
+				f.apply()
+				f.wantBoots(2, 1, 1)
+				f.wantSetback("instance.vm[0]", "away true, reverted false, halts true")
+				if got := f.unattended(); !slices.Equal(got, []state.Action{state.CheckReady}) {
 					t.Errorf("a watcher would go on with %v", got)
 				}
-				l.apply() // A retried job only looks at the first guest again.
-				l.wantBoots(2, 1, 1)
+				f.apply() // A retried job only looks at the first guest again.
+				f.wantBoots(2, 1, 1)
 
-				l.failBoots(0)
-				l.apply()
-				l.wantBoots(2, 2, 2)
-				l.wantSetback("instance.vm[0]", "none")
-				l.checkPlanEmpty()
+				f.failBoots(0)
+				f.apply()
+				f.wantBoots(2, 2, 2)
+				f.wantSetback("instance.vm[0]", "none")
+				f.checkPlanEmpty()
 			})
 		})
 	}
@@ -157,96 +111,96 @@ func TestAutoRevertAcrossLeaders(t *testing.T) {
 	}
 }
 
-func revertAcrossKill(t *testing.T, edit func(*lab), k int) bool {
-	l := newCheckedLab(t, &spec.Update{MaxParallel: 1, AutoRevert: true})
-	l.kill()
-	before := l.disks()
+func revertAcrossKill(t *testing.T, edit func(*fleet), k int) bool {
+	f := newCheckedFleet(t, &spec.Update{MaxParallel: 1, AutoRevert: true})
+	f.kill()
+	before := f.disks()
 	bomb := newCrashPoint(k)
-	l.opts.Trace = bomb.trace
-	l.startController()
-	edit(l)
-	l.failBoots(1)
-	l.approve()
+	f.opts.Trace = bomb.trace
+	f.startController()
+	edit(f)
+	f.failBoots(1)
+	f.approve()
 	select {
 	case <-bomb.reached:
-		l.stop()
+		f.stop()
 		bomb.disarm()
 	case <-time.After(time.Hour):
 	}
-	l.kill()
-	l.opts.Trace = nil
-	l.startController()
-	defer l.kill()
+	f.kill()
+	f.opts.Trace = nil
+	f.startController()
+	defer f.kill()
 	time.Sleep(time.Hour)
-	if boots := l.boots(); boots[1] != 1 || boots[2] != 1 || l.runningTotal() != 3 || !slices.Equal(l.disks(), before) {
-		t.Errorf("killed at %s: boots %v, disks %v, before %v\n%s", bomb.where, boots, l.disks(), before, l.dump())
+	if boots := f.boots(); boots[1] != 1 || boots[2] != 1 || f.runningTotal() != 3 || !slices.Equal(f.disks(), before) {
+		t.Errorf("killed at %s: boots %v, disks %v, before %v\n%s", bomb.where, boots, f.disks(), before, f.dump())
 	}
-	for _, d := range l.world.Truth().Domains {
+	for _, d := range f.world.Truth().Domains {
 		if d.MemoryMiB != 1024 {
 			t.Errorf("killed at %s: %s has %d MiB", bomb.where, d.Name, d.MemoryMiB)
 		}
 	}
-	l.wantSetback("instance.vm[0]", "away false, reverted true, halts true")
-	if got := l.unattended(); len(got) > 0 {
+	f.wantSetback("instance.vm[0]", "away false, reverted true, halts true")
+	if got := f.unattended(); len(got) > 0 {
 		t.Errorf("killed at %s: a watcher would go on with %v", bomb.where, got)
 	}
-	l.checkInvariants()
+	f.checkInvariants()
 	return bomb.where != ""
 }
 
 // A person may try a reverted edit again, and the guest that failed comes first. Taking the edit back ends the halt.
 func TestHaltedRolloutIsRetriedOnTheSameGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newCheckedLab(t, &spec.Update{MaxParallel: 2, AutoRevert: true})
-		defer l.kill()
-		good := l.copySpec()
-		l.newImage()
-		l.spec.Instances[0].Image, l.spec.Instances[1].Image = good.Images[0].Address, good.Images[0].Address
-		l.failBoots(1)
-		l.apply()
-		l.wantBoots(1, 1, 3)
+		f := newCheckedFleet(t, &spec.Update{MaxParallel: 2, AutoRevert: true})
+		defer f.kill()
+		good := f.copySpec()
+		f.newImage()
+		f.spec.Instances[0].Image, f.spec.Instances[1].Image = good.Images[0].Address, good.Images[0].Address
+		f.failBoots(1)
+		f.apply()
+		f.wantBoots(1, 1, 3)
 
-		l.newImage()
-		l.failBoots(1)
-		l.apply()
-		l.wantBoots(1, 1, 5)
+		f.newImage()
+		f.failBoots(1)
+		f.apply()
+		f.wantBoots(1, 1, 5)
 
-		l.spec = good
-		l.apply()
-		l.wantSetback("instance.vm[2]", "none")
-		l.checkPlanEmpty()
+		f.spec = good
+		f.apply()
+		f.wantSetback("instance.vm[2]", "none")
+		f.checkPlanEmpty()
 	})
 }
 
 // An edit that is taken back while a guest is awaited doesn't sit out the deadline, and mends that guest first.
 func TestRevertInMidRollout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
+		f := newFleet(t, 1, false)
 		waiting, once := make(chan struct{}), sync.Once{}
-		l.opts.Trace = func(op state.Operation, step string, _ operation.TracePoint) {
+		f.opts.Trace = func(op state.Operation, step string, _ operation.TracePoint) {
 			if op.Action == state.Rebuild && op.Instance == "instance.vm[1]" && step == "start" {
-				once.Do(func() { l.failBoots(1); close(waiting) })
+				once.Do(func() { f.failBoots(1); close(waiting) })
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(3)
-		l.check(nil)
-		l.apply()
-		good, began := l.copySpec(), time.Now().Add(time.Millisecond)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(3)
+		f.check(nil)
+		f.apply()
+		good, began := f.copySpec(), time.Now().Add(time.Millisecond)
 		time.Sleep(time.Second)
-		l.newImage()
-		l.approve()
+		f.newImage()
+		f.approve()
 		<-waiting
 		time.Sleep(time.Minute)
-		l.spec = good
-		l.apply()
-		l.wantBoots(3, 3, 1)
+		f.spec = good
+		f.apply()
+		f.wantBoots(3, 3, 1)
 		if took := time.Since(began); took >= spec.DefaultReadyTimeout {
 			t.Errorf("it took %s", took)
 		}
-		l.checkOneAway(began)
-		l.checkPlanEmpty()
+		f.checkOneAway(began)
+		f.checkPlanEmpty()
 	})
 }
 
@@ -259,24 +213,24 @@ func TestRestartsShareTheCheck(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, true)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(3)
-				l.check(nil)
-				l.apply()
-				l.failBoots(9)
+				f := newFleet(t, 3, true)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(3)
+				f.check(nil)
+				f.apply()
+				f.failBoots(9)
 				ask.Instance = "instance.vm"
-				l.asks = []plan.Ask{ask}
-				l.apply()
+				f.asks = []plan.Ask{ask}
+				f.apply()
 				touched := 0
-				for _, op := range l.rec.State().Operations.All() {
+				for _, op := range f.rec.State().Operations.All() {
 					if op.Action != state.Create && op.Action != state.CheckReady && op.Instance != "" && !op.Started.IsZero() {
 						touched++
 					}
 				}
-				if away := l.rec.State().Setbacks(); touched != 1 || len(away) != 1 {
-					t.Errorf("%d guests were restarted, and %d are away\n%s", touched, len(away), l.dump())
+				if away := f.rec.State().Setbacks(); touched != 1 || len(away) != 1 {
+					t.Errorf("%d guests were restarted, and %d are away\n%s", touched, len(away), f.dump())
 				}
 			})
 		})
@@ -286,78 +240,78 @@ func TestRestartsShareTheCheck(t *testing.T) {
 // A healthy guest isn't rebooted while another of its block is away, but the one that is away may be.
 func TestRebootBesideAnUnreadyGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newCheckedLab(t, nil)
-		defer l.kill()
-		reboot := func(a spec.Address) { l.do(plan.Ask{Action: plan.AskReboot, Instance: a}) }
-		l.failBoots(1)
+		f := newCheckedFleet(t, nil)
+		defer f.kill()
+		reboot := func(a spec.Address) { f.do(plan.Ask{Action: plan.AskReboot, Instance: a}) }
+		f.failBoots(1)
 		reboot("instance.vm[1]")
 		reboot("instance.vm[0]")
-		l.wantBoots(1, 2, 1)
+		f.wantBoots(1, 2, 1)
 		reboot("instance.vm[1]")
 		reboot("instance.vm[0]")
-		l.wantBoots(2, 3, 1)
+		f.wantBoots(2, 3, 1)
 	})
 }
 
 func TestDependentsWaitUntilReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		withChecks(l)
-		l.spec.Instances[0].DependsOn = []spec.Address{"instance.vm[1]"}
-		l.failBoots(1)
-		l.apply()
-		l.apply()
-		if l.runningTotal() != 1 {
-			t.Errorf("a guest was created before its dependency was ready\n%s", l.dump())
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		withChecks(f)
+		f.spec.Instances[0].DependsOn = []spec.Address{"instance.vm[1]"}
+		f.failBoots(1)
+		f.apply()
+		f.apply()
+		if f.runningTotal() != 1 {
+			t.Errorf("a guest was created before its dependency was ready\n%s", f.dump())
 		}
-		l.failBoots(0)
-		l.apply()
-		l.wantBoots(1, 1)
+		f.failBoots(0)
+		f.apply()
+		f.wantBoots(1, 1)
 
 		// After a power failure.
-		for i := range l.spec.Instances {
-			l.actByHand(l.spec.Instances[i].Address, func(ctx context.Context, h hypervisor.Host, id string) error {
+		for i := range f.spec.Instances {
+			f.actByHand(f.spec.Instances[i].Address, func(ctx context.Context, h hypervisor.Host, id string) error {
 				return h.DestroyDomain(ctx, id)
 			})
 		}
-		l.failBoots(1)
-		l.apply()
-		l.wantBoots(1, 2)
-		l.failBoots(0)
-		l.apply()
-		l.wantBoots(2, 2)
-		l.checkPlanEmpty()
+		f.failBoots(1)
+		f.apply()
+		f.wantBoots(1, 2)
+		f.failBoots(0)
+		f.apply()
+		f.wantBoots(2, 2)
+		f.checkPlanEmpty()
 	})
 }
 
 // A guest that is awaited can still be mended, moved or terminated.
 func TestCheckHoldsNothingUp(t *testing.T) {
-	for name, edit := range map[string]func(*lab){
-		"a new image":    (*lab).newImage,
-		"a stop":         func(l *lab) { l.setPower(spec.Stopped) },
-		"a removed wait": func(l *lab) { l.spec.Instances[0].Ready = nil },
+	for name, edit := range map[string]func(*fleet){
+		"a new image":    (*fleet).newImage,
+		"a stop":         func(f *fleet) { f.setPower(spec.Stopped) },
+		"a removed wait": func(f *fleet) { f.spec.Instances[0].Ready = nil },
 		"a reboot":       ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, false)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
-				l.check(nil)
-				l.failBoots(1)
-				l.approve()
+				f := newFleet(t, 1, false)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
+				f.check(nil)
+				f.failBoots(1)
+				f.approve()
 				time.Sleep(time.Minute)
 				began := time.Now()
-				edit(l)
-				l.apply()
+				edit(f)
+				f.apply()
 				if took := time.Since(began); took > 2*time.Minute {
 					t.Errorf("it took %s", took)
 				}
-				l.wantSetback("instance.vm[0]", "none")
-				l.checkPlanEmpty()
+				f.wantSetback("instance.vm[0]", "none")
+				f.checkPlanEmpty()
 			})
 		})
 	}
@@ -366,64 +320,64 @@ func TestCheckHoldsNothingUp(t *testing.T) {
 // A guest with a check may reboot on its way, as Windows does. min_healthy_time counts from its last boot.
 func TestRebootsBeforeReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newCheckedLab(t, &spec.Update{MaxParallel: 1, MinHealthyTime: time.Minute})
-		defer l.kill()
+		f := newCheckedFleet(t, &spec.Update{MaxParallel: 1, MinHealthyTime: time.Minute})
+		defer f.kill()
 		began := time.Now()
-		l.asks = []plan.Ask{{Action: plan.AskReboot, Instance: "instance.vm[0]"}}
-		l.approve()
+		f.asks = []plan.Ask{{Action: plan.AskReboot, Instance: "instance.vm[0]"}}
+		f.approve()
 		for range 3 {
 			time.Sleep(50 * time.Second)
-			l.actByHand("instance.vm[0]", sim.RebootGuest)
+			f.actByHand("instance.vm[0]", sim.RebootGuest)
 		}
-		l.apply()
+		f.apply()
 		if took := time.Since(began); took < 210*time.Second {
 			t.Errorf("it counted as ready after %s", took)
 		}
-		l.checkConverged()
+		f.checkConverged()
 	})
 }
 
 func TestCancelEndsTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newCheckedLab(t, &spec.Update{MaxParallel: 1, AutoRevert: true})
-		defer l.kill()
-		before := l.disks()
-		l.newImage()
-		l.failBoots(1)
-		ids := l.approve()
+		f := newCheckedFleet(t, &spec.Update{MaxParallel: 1, AutoRevert: true})
+		defer f.kill()
+		before := f.disks()
+		f.newImage()
+		f.failBoots(1)
+		ids := f.approve()
 		time.Sleep(time.Minute)
-		l.mustCommit(state.Command{Cancel: &state.Cancel{Operations: ids, Running: true, Reason: "cancelled by test"}})
+		f.mustCommit(state.Command{Cancel: &state.Cancel{Operations: ids, Running: true, Reason: "cancelled by test"}})
 		time.Sleep(time.Minute)
-		op, _ := l.rec.State().Operations.Get(ids[0])
-		if !slices.Equal(l.disks(), before) || !strings.Contains(op.Error, "cancelled") {
-			t.Errorf("the guest didn't go back: %s\n%s", op.Error, l.dump())
+		op, _ := f.rec.State().Operations.Get(ids[0])
+		if !slices.Equal(f.disks(), before) || !strings.Contains(op.Error, "cancelled") {
+			t.Errorf("the guest didn't go back: %s\n%s", op.Error, f.dump())
 		}
-		l.wantBoots(3, 1, 1)
+		f.wantBoots(3, 1, 1)
 	})
 }
 
 // An edit of user data is mended while its first guest hangs. That guest is rebuilt first, and no other twice.
 func TestUserDataMendedInMidRollout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newCheckedLab(t, nil)
-		defer l.kill()
+		f := newCheckedFleet(t, nil)
+		defer f.kill()
 		began := time.Now().Add(time.Millisecond)
 		time.Sleep(time.Second)
 		for _, text := range []string{"broken", "mended"} {
-			for i := range l.spec.Instances {
-				l.spec.Instances[i].UserDataRebuildOnChange, l.spec.Instances[i].UserData = true, l.userData(text)
+			for i := range f.spec.Instances {
+				f.spec.Instances[i].UserDataRebuildOnChange, f.spec.Instances[i].UserData = true, f.userData(text)
 			}
 			if text == "broken" {
-				l.failBoots(1)
+				f.failBoots(1)
 			}
-			l.approve()
+			f.approve()
 			time.Sleep(time.Minute)
 		}
-		l.apply()
-		l.wantBoots(3, 2, 2)
-		l.checkOneAway(began)
+		f.apply()
+		f.wantBoots(3, 2, 2)
+		f.checkOneAway(began)
 		var order []spec.Address
-		for _, op := range l.rec.State().Operations.All() {
+		for _, op := range f.rec.State().Operations.All() {
 			if op.Action == state.Rebuild && op.Phase == state.Done {
 				order = append(order, op.Instance)
 			}
@@ -431,34 +385,34 @@ func TestUserDataMendedInMidRollout(t *testing.T) {
 		if len(order) != 4 || order[1] != "instance.vm[0]" {
 			t.Errorf("they were rebuilt in the order %v", order)
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
 // An edit that restarts nothing lets no dependant past a guest that is still awaited.
 func TestEditDuringACheck(t *testing.T) {
-	for name, edit := range map[string]func(*lab){
-		"user data": func(l *lab) { l.spec.Instances[1].UserData = l.userData("other") },
-		"hot resize": func(l *lab) {
-			l.spec.Flavors = slices.Clone(l.spec.Flavors)
-			l.spec.Flavors[0].VCPUs = 2
+	for name, edit := range map[string]func(*fleet){
+		"user data": func(f *fleet) { f.spec.Instances[1].UserData = f.userData("other") },
+		"hot resize": func(f *fleet) {
+			f.spec.Flavors = slices.Clone(f.spec.Flavors)
+			f.spec.Flavors[0].VCPUs = 2
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, false)
-				l.startController()
-				defer l.kill()
-				l.allowHotResize()
-				withChecks(l)
-				l.spec.Instances[0].DependsOn = []spec.Address{"instance.vm[1]"}
-				l.failBoots(1)
-				l.approve()
+				f := newFleet(t, 1, false)
+				f.startController()
+				defer f.kill()
+				f.allowHotResize()
+				withChecks(f)
+				f.spec.Instances[0].DependsOn = []spec.Address{"instance.vm[1]"}
+				f.failBoots(1)
+				f.approve()
 				time.Sleep(time.Minute)
-				edit(l)
-				l.apply()
-				if l.runningTotal() != 1 {
-					t.Errorf("a guest was created before its dependency was ready\n%s", l.dump())
+				edit(f)
+				f.apply()
+				if f.runningTotal() != 1 {
+					t.Errorf("a guest was created before its dependency was ready\n%s", f.dump())
 				}
 			})
 		})
@@ -468,42 +422,35 @@ func TestEditDuringACheck(t *testing.T) {
 // A guest that serves again on a restored disk says nothing for the image that failed.
 func TestRestoreKeepsTheHalt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newCheckedLab(t, nil)
-		defer l.kill()
-		l.keepBackups()
-		l.do(plan.Ask{Action: plan.AskBackup, Instance: "instance.vm[0]"})
-		l.newImage()
-		l.failBoots(1)
-		l.apply()
-		l.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm[0]"})
-		l.wantSetback("instance.vm[0]", "away false, reverted true, halts true")
-		if got := l.unattended(); slices.Contains(got, state.Rebuild) {
+		f := newCheckedFleet(t, nil)
+		defer f.kill()
+		f.keepBackups()
+		f.do(plan.Ask{Action: plan.AskBackup, Instance: "instance.vm[0]"})
+		f.newImage()
+		f.failBoots(1)
+		f.apply()
+		f.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm[0]"})
+		f.wantSetback("instance.vm[0]", "away false, reverted true, halts true")
+		if got := f.unattended(); slices.Contains(got, state.Rebuild) {
 			t.Errorf("a watcher would go on with %v", got)
 		}
 	})
 }
 
-// userData seals a text with the lab's key.
-func (l *lab) userData(text string) spec.Secret {
-	sealed, err := l.opts.Seal(text)
-	l.must(err)
-	return sealed
-}
-
 // The revert of an edit arrives while its second guest is going back. The first guest must still be reverted.
 func TestRevertDuringAutoRevert(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newCheckedLab(t, &spec.Update{MaxParallel: 1, AutoRevert: true, MinHealthyTime: time.Minute})
-		defer l.kill()
-		good := l.copySpec()
-		l.newImage()
-		l.approve()
+		f := newCheckedFleet(t, &spec.Update{MaxParallel: 1, AutoRevert: true, MinHealthyTime: time.Minute})
+		defer f.kill()
+		good := f.copySpec()
+		f.newImage()
+		f.approve()
 		time.Sleep(30 * time.Second)
-		l.failBoots(1)
+		f.failBoots(1)
 		time.Sleep(6 * time.Minute)
-		l.spec = good
-		l.apply()
-		l.wantBoots(3, 3, 1)
-		l.checkPlanEmpty()
+		f.spec = good
+		f.apply()
+		f.wantBoots(3, 3, 1)
+		f.checkPlanEmpty()
 	})
 }

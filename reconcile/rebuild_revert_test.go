@@ -17,29 +17,10 @@ import (
 )
 
 // rebuiltGuests sets up two guests whose root disks are replaced next.
-func rebuiltGuests(l *lab) {
-	l.wantInstances(2)
-	l.apply()
-	l.asks = []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.vm"}}
-}
-
-// root is the file that a guest boots from, by the record.
-func (l *lab) root(address string) string {
-	in, ok := l.rec.State().Instances.Get(address)
-	if !ok {
-		return ""
-	}
-	return in.Disks[0].Path
-}
-
-// hasFile reports whether a file is on any host.
-func (l *lab) hasFile(file string) bool {
-	for _, d := range l.world.Truth().Disks {
-		if d.Path == file {
-			return true
-		}
-	}
-	return false
+func rebuiltGuests(f *fleet) {
+	f.wantInstances(2)
+	f.apply()
+	f.asks = []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.vm"}}
 }
 
 // TestRebuildIsTakenBack: a revert restores the old disk, and a second revert the newer one. The old disk's backing
@@ -48,46 +29,46 @@ func TestRebuildIsTakenBack(t *testing.T) {
 	for _, how := range []string{"asked", "off", "new image"} {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, false)
-				l.startController()
-				defer func() { l.kill() }()
-				l.wantInstances(1)
-				l.apply()
+				f := newFleet(t, 1, false)
+				f.startController()
+				defer func() { f.kill() }()
+				f.wantInstances(1)
+				f.apply()
 				if how == "off" {
-					l.setPower(spec.Stopped)
-					l.apply()
+					f.setPower(spec.Stopped)
+					f.apply()
 				}
-				before, image := l.root("instance.vm[0]"), l.images()[0]
-				rebuild := func() { ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l) }
+				before, image := f.root("instance.vm[0]"), f.images()[0]
+				rebuild := func() { ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(f) }
 				if how == "new image" {
-					rebuild = l.newImage
+					rebuild = f.newImage
 				}
 				rebuild()
-				l.apply()
-				l.checkPlanEmpty()
-				after := l.root("instance.vm[0]")
+				f.apply()
+				f.checkPlanEmpty()
+				after := f.root("instance.vm[0]")
 				time.Sleep(23 * time.Hour)
-				if err := l.c.Housekeeping(t.Context()); err != nil || !l.hasFile(before) ||
-					!slices.Contains(l.images(), image) {
+				if err := f.c.Housekeeping(t.Context()); err != nil || !f.hasFile(before) ||
+					!slices.Contains(f.images(), image) {
 					t.Fatalf("%v: a day isn't over: %s is there: %t, images %v",
-						err, before, l.hasFile(before), l.images())
+						err, before, f.hasFile(before), f.images())
 				}
 				for _, want := range []string{before, after, before} {
-					ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"})(l)
-					l.apply()
-					l.checkConverged()
-					if got := l.root("instance.vm[0]"); got != want || !l.hasFile(before) || !l.hasFile(after) {
+					ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"})(f)
+					f.apply()
+					f.checkConverged()
+					if got := f.root("instance.vm[0]"); got != want || !f.hasFile(before) || !f.hasFile(after) {
 						t.Fatalf("it is on %s, want %s; both there: %t, %t\n%s",
-							got, want, l.hasFile(before), l.hasFile(after), l.dump())
+							got, want, f.hasFile(before), f.hasFile(after), f.dump())
 					}
 				}
-				l.passDays(3)
-				if l.hasFile(after) || !l.hasFile(before) || !slices.Contains(l.images(), image) ||
-					l.rec.State().Trash.Len() != 0 {
+				f.passDays(3)
+				if f.hasFile(after) || !f.hasFile(before) || !slices.Contains(f.images(), image) ||
+					f.rec.State().Trash.Len() != 0 {
 					t.Errorf("after its time: %t %t, images %v, %d in the trash",
-						l.hasFile(after), l.hasFile(before), l.images(), l.rec.State().Trash.Len())
+						f.hasFile(after), f.hasFile(before), f.images(), f.rec.State().Trash.Len())
 				}
-				l.checkInvariants()
+				f.checkInvariants()
 			})
 		})
 	}
@@ -97,32 +78,32 @@ func TestRebuildIsTakenBack(t *testing.T) {
 // shutting the guest down.
 func TestNoWayBackWithoutTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		before := l.root("instance.vm[0]")
-		ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l)
-		l.apply()
-		if err := l.world.OpenDirect("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		before := f.root("instance.vm[0]")
+		ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(f)
+		f.apply()
+		if err := f.world.OpenDirect("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
 			before[strings.LastIndex(before, "/")+1:]); err != nil {
 			t.Fatal(err)
 		}
-		boots := l.world.Truth().Domains[0].Starts
-		ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"})(l)
-		l.apply()
-		if op := l.lastOperation(state.Revert); op.Phase != state.Failed || !strings.Contains(op.Error, "is missing") ||
-			l.world.Truth().Domains[0].Starts != boots {
-			t.Errorf("%s: %s, %d boots", op.Phase, op.Error, l.world.Truth().Domains[0].Starts)
+		boots := f.world.Truth().Domains[0].Starts
+		ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"})(f)
+		f.apply()
+		if op := f.lastOperation(state.Revert); op.Phase != state.Failed || !strings.Contains(op.Error, "is missing") ||
+			f.world.Truth().Domains[0].Starts != boots {
+			t.Errorf("%s: %s, %d boots", op.Phase, op.Error, f.world.Truth().Domains[0].Starts)
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
 // disks models a guest's expected root disks: the current one, and the former ones with their expiry times.
 type disks struct {
-	l        *lab
+	l        *fleet
 	has      string
 	replaced []string // newest last
 	kept     map[string]time.Time
@@ -169,12 +150,12 @@ func TestNoDiskIsLost(t *testing.T) {
 }
 
 func anyOrder(t *testing.T, r *rand.Rand, steps int) {
-	l := newLab(t, 2, r.IntN(2) == 0)
-	l.startController()
-	defer func() { l.kill() }()
-	l.wantInstances(1)
-	l.apply()
-	d := &disks{l: l, has: l.root("instance.vm[0]"), kept: map[string]time.Time{}}
+	f := newFleet(t, 2, r.IntN(2) == 0)
+	f.startController()
+	defer func() { f.kill() }()
+	f.wantInstances(1)
+	f.apply()
+	d := &disks{l: f, has: f.root("instance.vm[0]"), kept: map[string]time.Time{}}
 	gone := "" // root disk of the last terminated incarnation
 	var did []string
 	for range steps {
@@ -183,44 +164,44 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 		switch {
 		case step == "wait":
 			time.Sleep(time.Duration(1+r.IntN(9)) * time.Hour)
-			if err := l.c.Housekeeping(t.Context()); err != nil {
+			if err := f.c.Housekeeping(t.Context()); err != nil {
 				t.Error(err)
 			}
 		case step == "crash":
-			l.kill()
-			l.startController()
+			f.kill()
+			f.startController()
 		case step == "terminate" && d.has != "":
 			gone = d.has
 			d.goes(gone)
 			d.has = ""
-			l.wantInstances(0)
-			l.apply()
+			f.wantInstances(0)
+			f.apply()
 		case step == "undelete" && d.has == "":
-			l.wantInstances(1)
+			f.wantInstances(1)
 			if time.Now().Before(d.kept[gone]) {
-				ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})(l)
+				ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})(f)
 				d.has = gone
 				delete(d.kept, gone)
 			} else {
 				d.replaced = nil // a new incarnation
 			}
-			l.apply()
+			f.apply()
 			if d.has == "" {
-				d.has = l.root("instance.vm[0]")
+				d.has = f.root("instance.vm[0]")
 			}
 		case step == "rebuild" && d.has != "":
-			ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"})(l)
-			l.apply()
+			ask(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"})(f)
+			f.apply()
 			d.goes(d.has)
 			d.replaced = append(d.replaced, d.has)
-			d.has = l.root("instance.vm[0]")
+			d.has = f.root("instance.vm[0]")
 			if slices.Contains(d.replaced, d.has) {
 				t.Errorf("%v: it was rebuilt and is on an old disk", did)
 			}
 		case step == "revert" && d.has != "" && len(d.replaced) > 0:
 			back := d.replaced[len(d.replaced)-1]
-			ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm[0]"})(l)
-			l.apply()
+			ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm[0]"})(f)
+			f.apply()
 			delete(d.kept, back)
 			d.goes(d.has)
 			d.replaced[len(d.replaced)-1], d.has = d.has, back
@@ -229,8 +210,8 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 		}
 		did = append(did, step)
 		d.check(strings.Join(did, ", "))
-		if l.checkPlanEmpty(); t.Failed() {
-			t.Fatalf("after %v\n%s", did, l.dump())
+		if f.checkPlanEmpty(); t.Failed() {
+			t.Fatalf("after %v\n%s", did, f.dump())
 		}
 	}
 }

@@ -19,11 +19,11 @@ import (
 )
 
 // onReinstalledHost makes a request after kvm1 has lost its domains and local files.
-func onReinstalledHost(a plan.Ask) func(*lab) {
-	return func(l *lab) {
-		l.world.Reinstall("kvm1")
-		l.world.Wipe("kvm1")
-		ask(a)(l)
+func onReinstalledHost(a plan.Ask) func(*fleet) {
+	return func(f *fleet) {
+		f.world.Reinstall("kvm1")
+		f.world.Wipe("kvm1")
+		ask(a)(f)
 	}
 }
 
@@ -38,42 +38,42 @@ func TestKillAtEachStepOfRecoveries(t *testing.T) {
 	for _, s := range recovering {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			killAtEach(t, s, func(l *lab) {
-				l.checkSees("at the end", make([]sim.Data, 2))
-				l.checkConvergedOnOldDisks()
+			killAtEach(t, s, func(f *fleet) {
+				f.checkSees("at the end", make([]sim.Data, 2))
+				f.checkConvergedOnOldDisks()
 			})
 		})
 	}
 }
 
 func TestRestoreOnAReinstalledHost(t *testing.T) {
-	withEachGuest(t, func(l *lab, saved, newest []sim.Data) {
-		l.world.Reinstall("kvm1")
-		l.apply()
-		l.checkSees("with the disks kept", newest)
-		onReinstalledHost(restoreLatest)(l)
-		l.apply()
-		l.checkSees("after the restore", saved)
-		l.checkConvergedOnOldDisks()
+	withEachGuest(t, func(f *fleet, saved, newest []sim.Data) {
+		f.world.Reinstall("kvm1")
+		f.apply()
+		f.checkSees("with the disks kept", newest)
+		onReinstalledHost(restoreLatest)(f)
+		f.apply()
+		f.checkSees("after the restore", saved)
+		f.checkConvergedOnOldDisks()
 	})
 }
 
 // The keys in a guest's TPM may unlock a volume that has outlived its host's disks.
 func TestRebuildOnAReinstalledHostKeepsTheFirmware(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer l.kill()
-		l.uefi()
-		l.spec.Images[0].Properties[spec.PropertyTPMVersion] = "2.0"
-		managedOnFirst(l)
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer f.kill()
+		f.uefi()
+		f.spec.Images[0].Properties[spec.PropertyTPMVersion] = "2.0"
+		managedOnFirst(f)
 		time.Sleep(10 * time.Minute)
-		l.must(l.c.Housekeeping(l.t.Context()))
-		variables, tpms := l.firmware(), l.tpms()
-		onReinstalledHost(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(l)
-		l.apply()
-		l.checkFirmwareKept(variables)
-		l.checkTPMsKept(tpms)
+		f.must(f.c.Housekeeping(f.t.Context()))
+		variables, tpms := f.firmware(), f.tpms()
+		onReinstalledHost(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})(f)
+		f.apply()
+		f.checkFirmwareKept(variables)
+		f.checkTPMsKept(tpms)
 	})
 }
 
@@ -82,23 +82,23 @@ func TestRecoveryUnderFaults(t *testing.T) {
 		for _, fault := range []string{"fail kvm1 %s x1", "lose kvm1 %s x3", "late kvm1 %s 1m x1"} {
 			t.Run(fmt.Sprintf(fault, method), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := newLab(t, 2, false)
-					l.startController()
-					defer l.kill()
-					managedOnFirst(l)
-					saved := l.writeAll(1)
-					l.do(backUp)
-					onReinstalledHost(restoreLatest)(l)
-					l.must(l.world.Do(fmt.Sprintf(fault, method)))
-					l.apply()
+					f := newFleet(t, 2, false)
+					f.startController()
+					defer f.kill()
+					managedOnFirst(f)
+					saved := f.writeAll(1)
+					f.do(backUp)
+					onReinstalledHost(restoreLatest)(f)
+					f.must(f.world.Do(fmt.Sprintf(fault, method)))
+					f.apply()
 					time.Sleep(5 * time.Minute)
-					if l.world.ClearFaults(""); len(l.world.TriggeredFaults()) == 0 {
+					if f.world.ClearFaults(""); len(f.world.TriggeredFaults()) == 0 {
 						t.Fatal("the fault wasn't met")
 					}
-					if l.runningTotal() == 0 {
-						l.do(restoreLatest)
+					if f.runningTotal() == 0 {
+						f.do(restoreLatest)
 					}
-					l.checkSees("after the restore", saved)
+					f.checkSees("after the restore", saved)
 				})
 			})
 		}
@@ -106,82 +106,82 @@ func TestRecoveryUnderFaults(t *testing.T) {
 }
 
 func TestAnUnfencedHostIsNotSuspectForItsTimeOff(t *testing.T) {
-	withFencing(t, nil, func(l *lab) {
-		l.world.SetCondition("kvm1", sim.Down)
+	withFencing(t, nil, func(f *fleet) {
+		f.world.SetCondition("kvm1", sim.Down)
 		time.Sleep(10*time.Minute + time.Second)
-		l.wantStage(state.HostFenced, "")
-		l.must(l.c.Unfence(l.t.Context(), planner.FenceRequest{Host: "host.kvm1", By: "ann"}))
-		l.must(l.world.Do("delay kvm1 GetClaim 3s"))
+		f.wantStage(state.HostFenced, "")
+		f.must(f.c.Unfence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1", By: "ann"}))
+		f.must(f.world.Do("delay kvm1 GetClaim 3s"))
 		for range 60 {
-			l.wantStage(state.HostUp, "")
+			f.wantStage(state.HostUp, "")
 			time.Sleep(time.Second)
 		}
 	})
 }
 
 func TestSilenceAtANewAddressIsNoReasonToFence(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(3)
-		l.apply()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(3)
+		f.apply()
 		want := func(text, never string) {
 			t.Helper()
-			if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said, text) || strings.Contains(said, never) {
+			if said := fmt.Sprint(f.plan().Warnings); !strings.Contains(said, text) || strings.Contains(said, never) {
 				t.Errorf("want %q without %q: %s", text, never, said)
 			}
 		}
-		l.spec.Hosts[0].URI = "sim://new"
-		l.world.SetCondition("new", sim.Cut)
-		if changes := fmt.Sprint(l.plan().Changes); !strings.Contains(changes, "sim://new") {
+		f.spec.Hosts[0].URI = "sim://new"
+		f.world.SetCondition("new", sim.Cut)
+		if changes := fmt.Sprint(f.plan().Changes); !strings.Contains(changes, "sim://new") {
 			t.Errorf("the plan shows %s", changes)
 		}
 		for range 2 { // Before and after it is applied.
 			want("Its address has changed", "fence")
-			l.apply()
+			f.apply()
 		}
-		l.spec.Hosts[0].URI = "sim://kvm1"
-		l.apply()
-		l.world.SetCondition("kvm1", sim.Down)
+		f.spec.Hosts[0].URI = "sim://kvm1"
+		f.apply()
+		f.world.SetCondition("kvm1", sim.Down)
 		want("fence", "has changed")
 	})
 }
 
 // The previous machine was only cut off, and its guests would write to Ceph again.
 func TestANewMachineDoesNotEndTheBlocklistingOfTheOldOne(t *testing.T) {
-	inPoolLab(t, "rbd", nil, func(l *poolLab) {
-		l.cutFirstHost()
-		l.apply()
-		l.spec.Hosts[0].URI = "sim://new"
-		l.setMode(1, spec.ModeActive)
+	inPoolFleet(t, "rbd", nil, func(f *poolFleet) {
+		f.cutFirstHost()
+		f.apply()
+		f.spec.Hosts[0].URI = "sim://new"
+		f.setMode(1, spec.ModeActive)
 		settle := func() {
-			l.tryToApply(time.Hour)
-			l.t.Log(l.c.Housekeeping(l.t.Context()))
+			f.tryToApply(time.Hour)
+			f.t.Log(f.c.Housekeeping(f.t.Context()))
 		}
-		if settle(); !l.isFirstBlocklisted() {
-			l.t.Fatal("the previous machine was let in")
+		if settle(); !f.isFirstBlocklisted() {
+			f.t.Fatal("the previous machine was let in")
 		}
-		l.world.SetCondition("kvm1", sim.Up)
-		if err := l.c.Takeover(l.t.Context(), new(l.copySpec()), nil, "test"); err == nil {
-			l.t.Fatal("it was replaced although it answers, and runs an evacuated guest")
+		f.world.SetCondition("kvm1", sim.Up)
+		if err := f.c.Takeover(f.t.Context(), new(f.copySpec()), nil, "test"); err == nil {
+			f.t.Fatal("it was replaced although it answers, and runs an evacuated guest")
 		}
-		l.world.SetCondition("kvm1", sim.Down)
-		l.takeover()
-		if settle(); l.isFirstBlocklisted() {
-			l.t.Error(l.dump())
+		f.world.SetCondition("kvm1", sim.Down)
+		f.takeover()
+		if settle(); f.isFirstBlocklisted() {
+			f.t.Error(f.dump())
 		}
 	})
 }
 
 func TestANewMachineDoesNotCountAsTheReadingOfAHost(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.runningGuest()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.runningGuest()
 		hosts := []spec.Address{"host.kvm1", "host.kvm2"}
-		l.mustCommit(state.Command{Survey: &state.Survey{Unread: hosts}})
+		f.mustCommit(state.Command{Survey: &state.Survey{Unread: hosts}})
 		for _, host := range hosts {
-			l.world.Reinstall(host.Short())
-			l.world.ReplaceBoard(host.Short())
+			f.world.Reinstall(host.Short())
+			f.world.ReplaceBoard(host.Short())
 		}
-		l.tryToApply(time.Hour)
-		for _, h := range l.rec.State().Hosts.All() {
+		f.tryToApply(time.Hour)
+		for _, h := range f.rec.State().Hosts.All() {
 			if slices.Contains(hosts, h.Address) && !h.Unread {
 				t.Errorf("%s counts as read", h.Name)
 			}
@@ -190,45 +190,45 @@ func TestANewMachineDoesNotCountAsTheReadingOfAHost(t *testing.T) {
 }
 
 func TestAdviceRecoversRescuedAndUnconfirmedGuests(t *testing.T) {
-	resize := func(l *lab) {
-		l.growRevertibly()
-		l.spec.Flavors[len(l.spec.Flavors)-1].Swap = 0 // The volume stays the second disk.
+	resize := func(f *fleet) {
+		f.growRevertibly()
+		f.spec.Flavors[len(f.spec.Flavors)-1].Swap = 0 // The volume stays the second disk.
 	}
 	for _, c := range []struct {
 		name, advice string
-		enter        func(*lab)
+		enter        func(*fleet)
 	}{
-		{"rescued", "restore", (*lab).rescue},
-		{"rescued", "rebuild", (*lab).rescue},
+		{"rescued", "restore", (*fleet).rescue},
+		{"rescued", "rebuild", (*fleet).rescue},
 		{"resized", "confirm restore", resize},
 		{"resized", "confirm rebuild", resize},
-		{"migrated", "restore revert", (*lab).migrateRevertibly},
-		{"migrated", "rebuild revert", (*lab).migrateRevertibly},
+		{"migrated", "restore revert", (*fleet).migrateRevertibly},
+		{"migrated", "rebuild revert", (*fleet).migrateRevertibly},
 	} {
 		t.Run(c.name+" "+c.advice, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				l.wantInstances(1)
-				l.volumes(1024, 0)
-				l.applyOnFirst()
+			inFleet(t, func(t *testing.T, f *fleet) {
+				f.wantInstances(1)
+				f.volumes(1024, 0)
+				f.applyOnFirst()
 				want := make([]sim.Data, 2)
 				if strings.Contains(c.advice, "restore") {
-					l.keepBackups()
-					want = l.writeAll(1)
-					l.do(backUp)
+					f.keepBackups()
+					want = f.writeAll(1)
+					f.do(backUp)
 				}
-				if newest := l.writeAll(2); c.name == "migrated" {
+				if newest := f.writeAll(2); c.name == "migrated" {
 					want[0] = newest[0]
 				}
-				c.enter(l)
-				l.apply()
-				l.world.Reinstall(l.only().Host.Short())
-				l.world.Wipe(l.only().Host.Short())
-				l.apply()
+				c.enter(f)
+				f.apply()
+				f.world.Reinstall(f.only().Host.Short())
+				f.world.Wipe(f.only().Host.Short())
+				f.apply()
 				var followed []string
-				said := fmt.Sprint(l.plan().Warnings)
+				said := fmt.Sprint(f.plan().Warnings)
 				for _, m := range regexp.MustCompile("`novaplan (\\w+)").FindAllStringSubmatch(said, -1) {
 					followed = append(followed, m[1])
-					l.do(map[string]plan.Ask{
+					f.do(map[string]plan.Ask{
 						"restore": restoreLatest, "confirm": confirmAll, "revert": revertAll,
 						"rebuild": {Action: plan.AskRebuild, Instance: "instance.vm"},
 					}[m[1]])
@@ -236,42 +236,42 @@ func TestAdviceRecoversRescuedAndUnconfirmedGuests(t *testing.T) {
 				if strings.Join(followed, " ") != c.advice {
 					t.Errorf("the advice was %q", followed)
 				}
-				l.checkSees("after the advice", want)
-				l.apply()
-				l.checkPlanEmpty()
-				l.checkDisksKept()
+				f.checkSees("after the advice", want)
+				f.apply()
+				f.checkPlanEmpty()
+				f.checkDisksKept()
 			})
 		})
 	}
 }
 
 func TestAdviceRevertsAResizeWhoseCopiesHaveSurvived(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		in, want := l.stoppedGuest()
-		l.growRevertibly()
-		l.apply()
-		l.must(l.openHost(1).DeleteVolume(t.Context(), disk.HostPool(in.Pool), disk.NameOf(in.Disks[0].Path)))
-		if said := fmt.Sprint(l.plan().Warnings); !strings.Contains(said, "lost, `novaplan revert") {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, want := f.stoppedGuest()
+		f.growRevertibly()
+		f.apply()
+		f.must(f.openHost(1).DeleteVolume(t.Context(), disk.HostPool(in.Pool), disk.NameOf(in.Disks[0].Path)))
+		if said := fmt.Sprint(f.plan().Warnings); !strings.Contains(said, "lost, `novaplan revert") {
 			t.Errorf("the advice is %s", said)
 		}
-		l.do(revertAll)
-		l.checkGuestSees(in.Address, want)
+		f.do(revertAll)
+		f.checkGuestSees(in.Address, want)
 	})
 }
 
 func TestAPreviousMachineThatDoesNotListItsGuestsIsNotReplaced(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.applyOnFirst()
-		l.spec.Hosts[0].URI = "sim://new"
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.applyOnFirst()
+		f.spec.Hosts[0].URI = "sim://new"
 		for _, method := range []string{"GetDomain", "ListDomains"} {
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: method})
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: method})
 		}
-		err := l.c.Takeover(t.Context(), new(l.copySpec()), nil, "test")
+		err := f.c.Takeover(t.Context(), new(f.copySpec()), nil, "test")
 		if !strings.Contains(fmt.Sprint(err), "doesn't say whether it still runs guests") {
 			t.Fatal(err)
 		}
-		l.world.SetCondition("kvm1", sim.Down)
-		l.takeover()
+		f.world.SetCondition("kvm1", sim.Down)
+		f.takeover()
 	})
 }

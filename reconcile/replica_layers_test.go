@@ -30,7 +30,7 @@ func leaveLayers(t *testing.T, prepare, test func(*movingGuest)) {
 		g.world.Inject(sim.Fault{Kind: sim.Break, Method: "CommitLayer", Times: 2})
 	}, func(g *movingGuest) {
 		prepare(g)
-		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.lab)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.fleet)
 		g.apply()
 		if in := g.only(); in.Host != "host.kvm2" || len(in.Layers) != 2 {
 			g.t.Fatalf("it is on %s with the layers %v\n%s", in.Host, in.Layers, g.dump())
@@ -143,7 +143,7 @@ func TestRevertBringsBackAHalfMergedDiskWithItsLayer(t *testing.T) {
 // An adopted guest keeps the paths of its disks in a move, so the trash has such a path on two hosts.
 func TestLayerJoinsTheDiskOnItsOwnHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &movingGuest{lab: newLab(t, 3, false)}
+		g := &movingGuest{fleet: newFleet(t, 3, false)}
 		g.opts.Trace = func(op state.Operation, at string, when operation.TracePoint) {
 			if op.MovesOntoReplica() && at == "migrate" && when == operation.Before {
 				g.write()
@@ -244,7 +244,7 @@ func TestLiveMoveUnderAppArmor(t *testing.T) {
 			for _, f := range c.faults {
 				g.world.Inject(f)
 			}
-			ask(plan.Ask{Action: plan.AskMigrate, Instance: g.only().Address})(g.lab)
+			ask(plan.Ask{Action: plan.AskMigrate, Instance: g.only().Address})(g.fleet)
 			g.apply()
 			g.write()
 			if c.stops {
@@ -325,7 +325,7 @@ func TestTakeoverOfAStuckMoveKeepsItsLayers(t *testing.T) {
 		g.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: time.Second})
 		time.AfterFunc(time.Millisecond, func() { g.world.Inject(sim.Fault{Kind: sim.Drop, Method: "GetDomain"}) })
 	}, func(g *movingGuest) {
-		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.lab)
+		ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.fleet)
 		g.apply()
 		if g.only().Phase != state.Frozen {
 			g.t.Fatal(g.dump())

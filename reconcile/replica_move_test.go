@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -18,80 +17,52 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func migrateCold(l *lab) {
-	l.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: l.only().Address, Cold: true}}
+func migrateCold(f *fleet) {
+	f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: f.only().Address, Cold: true}}
 }
 
 // movingOntoReplicas are the scenarios in which a guest leaves kvm1 for its replica on kvm2, or comes back.
 var movingOntoReplicas = []scenario{
 	{"live onto a replica", false, withReplicaToMoveOnto, drainFirst, 1},
-	{"live back onto a replica", false, func(l *lab) { withReplicaToMoveOnto(l); drainFirst(l) }, goHome, 1},
+	{"live back onto a replica", false, func(f *fleet) { withReplicaToMoveOnto(f); drainFirst(f) }, goHome, 1},
 	{"live onto a replica, adopted", false, adoptedWithReplica, drainFirst, 1},
-	{"cold onto a replica", false, func(l *lab) { l.tpm(); withReplicaToMoveOnto(l) }, migrateCold, 1},
+	{"cold onto a replica", false, func(f *fleet) { f.tpm(); withReplicaToMoveOnto(f) }, migrateCold, 1},
 	{"cold onto a replica, adopted", false, adoptedWithReplica, migrateCold, 1},
-	{"cold back onto a replica, adopted", false, func(l *lab) { adoptedWithReplica(l); migrateCold(l); l.apply() },
+	{"cold back onto a replica, adopted", false, func(f *fleet) { adoptedWithReplica(f); migrateCold(f); f.apply() },
 		migrateCold, 1},
-	{"cold onto a replica, stopped", false, func(l *lab) { withReplicaToMoveOnto(l); l.setPower(spec.Stopped) },
+	{"cold onto a replica, stopped", false, func(f *fleet) { withReplicaToMoveOnto(f); f.setPower(spec.Stopped) },
 		drainFirst, 0},
 }
 
 // withReplicaToMoveOnto sets up a guest with a root disk on an image, a volume, swap and a config drive.
-func withReplicaToMoveOnto(l *lab) {
-	l.spec.Flavors[0].Swap = 512
-	l.wantInstances(1)
-	l.volumes(1024, 0)
-	l.applyOnFirst()
-	l.replicateOnSecond()
+func withReplicaToMoveOnto(f *fleet) {
+	f.spec.Flavors[0].Swap = 512
+	f.wantInstances(1)
+	f.volumes(1024, 0)
+	f.applyOnFirst()
+	f.replicateOnSecond()
 }
 
-func adoptedWithReplica(l *lab) {
-	l.wantAdopted(strangerWithOneDisk())
-	l.apply()
-	l.replicateOnSecond()
+func adoptedWithReplica(f *fleet) {
+	f.wantAdopted(strangerWithOneDisk())
+	f.apply()
+	f.replicateOnSecond()
 }
 
 // replicateOnSecond gives the only guest a complete replica on kvm2, which then falls behind.
-func (l *lab) replicateOnSecond() {
-	l.world.UseExactMarks()
-	l.spec.Instances[0].Replica = &spec.Replica{Interval: time.Minute}
-	l.setMode(3, spec.ModeDrain)
-	l.apply()
-	l.writeAll(1)
-	l.checkReplicasFollow()
-	l.writeAll(2)
+func (f *fleet) replicateOnSecond() {
+	f.world.UseExactMarks()
+	f.spec.Instances[0].Replica = &spec.Replica{Interval: time.Minute}
+	f.setMode(3, spec.ModeDrain)
+	f.apply()
+	f.writeAll(1)
+	f.checkReplicasFollow()
+	f.writeAll(2)
 }
 
-func goHome(l *lab) {
-	l.setMode(1, spec.ModeActive)
-	l.setMode(2, spec.ModeDrain)
-}
-
-// checkReplicasFollow runs a round, and checks that each replica then has what its guest has, and no layer is left.
-func (l *lab) checkReplicasFollow() {
-	l.t.Helper()
-	if l.rec.State().Replicas.Len() == 0 {
-		return
-	}
-	time.Sleep(time.Hour)
-	l.must(l.c.RunDueRounds(l.t.Context(), func(spec.Address, planner.RoundStatus) {}))
-	st := l.rec.State()
-	for _, r := range st.Replicas.All() {
-		in, _ := st.Instances.Get(string(r.Instance))
-		if st.HostMode(in.Host) == spec.ModeFenced {
-			continue
-		}
-		if !r.Copy.Covers(in) || len(in.Layers) > 0 {
-			l.t.Errorf("after a round %s has the copy %+v and the layers %v", in.Address, r.Copy, in.Layers)
-			continue
-		}
-		for _, d := range r.Copy.Disks {
-			want, err := l.world.ReadFile(in.Host.Short(), d.Of)
-			l.must(err)
-			if got, err := l.world.ReadFile(r.Copy.Host.Short(), d.Base); err != nil || got != want {
-				l.t.Errorf("the replica of %s has %v, want %v: %v", d.Of, got, want, err)
-			}
-		}
-	}
+func goHome(f *fleet) {
+	f.setMode(1, spec.ModeActive)
+	f.setMode(2, spec.ModeDrain)
 }
 
 //tier:race all
@@ -102,31 +73,31 @@ func TestKillAtEachStepOfAMoveOntoAReplica(t *testing.T) {
 			t.Parallel()
 			var want []sim.Data
 			change := s.change
-			s.change = func(l *lab) { want = l.readAll(); change(l) }
-			killAtEach(t, s, func(l *lab) {
-				if !l.lastOperation(state.Migrate).OntoReplica {
-					l.t.Errorf("it was copied whole")
+			s.change = func(f *fleet) { want = f.readAll(); change(f) }
+			killAtEach(t, s, func(f *fleet) {
+				if !f.lastOperation(state.Migrate).OntoReplica {
+					f.t.Errorf("it was copied whole")
 				}
-				if got := l.readAll(); !slices.Equal(got, want) {
-					l.t.Errorf("after the move it sees %v, want %v", got, want)
+				if got := f.readAll(); !slices.Equal(got, want) {
+					f.t.Errorf("after the move it sees %v, want %v", got, want)
 				}
-				l.checkReplicasFollow()
-				l.checkConverged()
+				f.checkReplicasFollow()
+				f.checkConverged()
 			})
 		})
 	}
 }
 
-// movingGuest is a lab whose guest writes before each step of its migrations.
+// movingGuest is a fleet whose guest writes before each step of its migrations.
 type movingGuest struct {
-	*lab
+	*fleet
 	want []sim.Data // what the guest holds
 }
 
 // whileMoving runs a test on a guest with a replica. before is called once, ahead of a step of its migration.
 func whileMoving(t *testing.T, step string, before, test func(*movingGuest)) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &movingGuest{lab: newLab(t, 3, false)}
+		g := &movingGuest{fleet: newFleet(t, 3, false)}
 		var once sync.Once
 		g.opts.Times.Patience = time.Second
 		g.opts.Trace = func(op state.Operation, at string, when operation.TracePoint) {
@@ -138,7 +109,7 @@ func whileMoving(t *testing.T, step string, before, test func(*movingGuest)) {
 		}
 		g.startController()
 		defer g.kill()
-		withReplicaToMoveOnto(g.lab)
+		withReplicaToMoveOnto(g.fleet)
 		test(g)
 	})
 }
@@ -194,14 +165,14 @@ func (g *movingGuest) byHand(call domainCall) {
 
 // A full copy would make a new file, so a guest that comes back to its first files was never copied whole.
 func TestMovesOntoAReplicaSendOnlyTheDifference(t *testing.T) {
-	for name, move := range map[string]func(*lab){
+	for name, move := range map[string]func(*fleet){
 		"live": ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}), "cold": migrateCold,
 	} {
 		t.Run(name, func(t *testing.T) {
 			whileMoving(t, "", nil, func(g *movingGuest) {
 				first := g.dataPaths()
 				for _, host := range []string{"kvm2", "kvm1", "kvm2", "kvm1"} {
-					move(g.lab)
+					move(g.fleet)
 					g.apply()
 					g.checkHasAll(host)
 					g.checkConverged()
@@ -250,7 +221,7 @@ func TestLayersOutlastFaults(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			whileMoving(t, c.step, c.before, func(g *movingGuest) {
-				drainFirst(g.lab)
+				drainFirst(g.fleet)
 				g.apply()
 				g.world.SetPoolFull("kvm2", "/srv/vms", false)
 				time.Sleep(time.Hour)
@@ -272,7 +243,7 @@ func TestFailedMoveCostsTheReplicaNoFullCopy(t *testing.T) {
 	}, func(g *movingGuest) {
 		files := func() []state.ReplicaFile { return g.rec.State().ReplicaOf(g.only()).Copy.Files() }
 		before := files()
-		drainFirst(g.lab)
+		drainFirst(g.fleet)
 		g.apply()
 		g.write()
 		g.checkReplicasFollow()
@@ -288,7 +259,7 @@ func TestColdMoveThatBeginsAgainLeavesNoMarkForGood(t *testing.T) {
 	whileMoving(t, "copy", func(g *movingGuest) {
 		g.world.Inject(sim.Fault{Kind: sim.Lose, Method: "MarkFile", Times: 1})
 	}, func(g *movingGuest) {
-		migrateCold(g.lab)
+		migrateCold(g.fleet)
 		g.apply()
 		g.write()
 		g.checkReplicasFollow()
@@ -317,7 +288,7 @@ func TestGuestThatHasLostItsLayersIsFrozen(t *testing.T) {
 		layers = g.only().Layers
 		g.takeOffLayers(layers)
 	}, func(g *movingGuest) {
-		drainFirst(g.lab)
+		drainFirst(g.fleet)
 		g.apply()
 		if in := g.only(); in.Phase != state.Frozen || len(layers) != 2 {
 			t.Fatalf("it is %s with the layers %v", in.Phase, layers)
@@ -341,7 +312,7 @@ func TestGuestThatCrashesInTheFirstRoundOfItsMoveIsNotHeld(t *testing.T) {
 		time.AfterFunc(time.Minute, func() { g.byHand(hypervisor.Host.DestroyDomain) })
 	}, func(g *movingGuest) {
 		began := time.Now()
-		drainFirst(g.lab)
+		drainFirst(g.fleet)
 		g.apply()
 		g.checkFailedWith(state.Migrate, "is no longer running")
 		if took := time.Since(began); took > 90*time.Second {
@@ -379,7 +350,7 @@ func TestFailoverInTheMiddleOfAMove(t *testing.T) {
 				}
 				g.startController()
 				g.spec.Instances[0].OnHostLoss = spec.LossRestore
-				ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.lab)
+				ask(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})(g.fleet)
 				g.apply()
 				g.killHost(c.dies)
 				g.apply()
@@ -415,7 +386,7 @@ func TestBasesOnWhichTheGuestHasRunAreNoReplica(t *testing.T) {
 		g.must(there.DestroyDomain(g.t.Context(), uuid))
 		g.must(g.world.OpenDirect("kvm1").StartDomain(g.t.Context(), uuid))
 	}, func(g *movingGuest) {
-		migrateCold(g.lab)
+		migrateCold(g.fleet)
 		g.apply()
 		g.checkHasAll("kvm1")
 		if c, _ := g.rec.State().UsableReplica(g.only()); c != nil {

@@ -19,9 +19,9 @@ import (
 
 const roundInterval = 5 * time.Minute
 
-// roundLab is a lab whose guests have replicas, with the task that runs their rounds. The first guest has two disks.
-type roundLab struct {
-	*lab
+// roundFleet is a fleet whose guests have replicas, with the task that runs their rounds. The first guest has two disks.
+type roundFleet struct {
+	*fleet
 	cancelRounds context.CancelFunc
 	roundsEnded  chan struct{}
 
@@ -41,8 +41,8 @@ type guestInstant struct {
 	disks []sim.Data
 }
 
-func newRoundLab(t *testing.T, hosts, guests int, opts sim.Options) *roundLab {
-	r := &roundLab{lab: newLab(t, hosts, false), calls: map[string]int{}}
+func newRoundFleet(t *testing.T, hosts, guests int, opts sim.Options) *roundFleet {
+	r := &roundFleet{fleet: newFleet(t, hosts, false), calls: map[string]int{}}
 	r.world = sim.New(opts)
 	r.world.UseExactMarks()
 	r.opts.Log, r.record = slog.New(roundCalls{r: r}), countedNotes{r.rec, r}
@@ -55,7 +55,7 @@ func newRoundLab(t *testing.T, hosts, guests int, opts sim.Options) *roundLab {
 }
 
 // begin creates the guests, has the first one write, and starts the rounds.
-func (r *roundLab) begin() {
+func (r *roundFleet) begin() {
 	r.t.Helper()
 	r.startController()
 	r.apply()
@@ -63,7 +63,7 @@ func (r *roundLab) begin() {
 	r.startRounds()
 }
 
-func (r *roundLab) startRounds() {
+func (r *roundFleet) startRounds() {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	c, ended := r.c, make(chan struct{})
 	r.cancelRounds, r.roundsEnded = cancel, ended
@@ -73,19 +73,19 @@ func (r *roundLab) startRounds() {
 	}()
 }
 
-func (r *roundLab) stopRounds() {
+func (r *roundFleet) stopRounds() {
 	r.cancelRounds()
 	<-r.roundsEnded
 }
 
 // crash ends the controller without letting it clean up.
-func (r *roundLab) crash() {
+func (r *roundFleet) crash() {
 	r.rec.Depose()
 	r.stopRounds()
 	r.kill()
 }
 
-func (r *roundLab) end() {
+func (r *roundFleet) end() {
 	r.onCall(nil)
 	r.stopRounds()
 	r.kill()
@@ -93,7 +93,7 @@ func (r *roundLab) end() {
 
 // roundCalls learns of the calls of background rounds from their log.
 type roundCalls struct {
-	r       *roundLab
+	r       *roundFleet
 	isRound bool
 }
 
@@ -126,14 +126,14 @@ func (h roundCalls) Handle(_ context.Context, line slog.Record) error {
 	return nil
 }
 
-func (r *roundLab) onCall(hook func(name string)) {
+func (r *roundFleet) onCall(hook func(name string)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.afterCall = hook
 }
 
 // takeCalls returns the calls since it was last called.
-func (r *roundLab) takeCalls() map[string]int {
+func (r *roundFleet) takeCalls() map[string]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	calls := r.calls
@@ -144,7 +144,7 @@ func (r *roundLab) takeCalls() map[string]int {
 // countedNotes measures what the notes of rounds add to the log.
 type countedNotes struct {
 	*cluster.Memory
-	r *roundLab
+	r *roundFleet
 }
 
 func (c countedNotes) Propose(ctx context.Context, command state.Command) (state.Result, error) {
@@ -158,21 +158,21 @@ func (c countedNotes) Propose(ctx context.Context, command state.Command) (state
 }
 
 // write has the first guest write to both of its disks.
-func (r *roundLab) write() {
+func (r *roundFleet) write() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.written++
 	r.instants = append(r.instants, guestInstant{time.Now(), r.writeAll(r.written)})
 }
 
-func (r *roundLab) replica() *state.Replica { return r.rec.State().ReplicaOf(r.only()) }
+func (r *roundFleet) replica() *state.Replica { return r.rec.State().ReplicaOf(r.only()) }
 
-func (r *roundLab) partner() string { return r.hostName(r.replica().Host) }
+func (r *roundFleet) partner() string { return r.hostName(r.replica().Host) }
 
-func (r *roundLab) status() planner.RoundStatus { return r.c.ReplicaRounds()[r.only().UUID] }
+func (r *roundFleet) status() planner.RoundStatus { return r.c.ReplicaRounds()[r.only().UUID] }
 
 // readCopy returns what a failover would give a guest.
-func (r *roundLab) readCopy(in *state.Instance, c *state.ReplicaCopy) (all []sim.Data) {
+func (r *roundFleet) readCopy(in *state.Instance, c *state.ReplicaCopy) (all []sim.Data) {
 	for _, d := range in.ReplicatedDisks() {
 		var data sim.Data
 		for _, file := range []string{c.DiskOf(d.Path).Base, c.DiskOf(d.Path).Layer} {
@@ -190,7 +190,7 @@ func (r *roundLab) readCopy(in *state.Instance, c *state.ReplicaCopy) (all []sim
 }
 
 // checkOneInstant fails unless the first guest's copy has what all its disks held at one instant, no earlier than At.
-func (r *roundLab) checkOneInstant(when string) {
+func (r *roundFleet) checkOneInstant(when string) {
 	r.t.Helper()
 	c := r.replica().Copy
 	if c == nil {
@@ -208,7 +208,7 @@ func (r *roundLab) checkOneInstant(when string) {
 }
 
 // awaitRound waits until a round that begins from now on has ended, and checks that the replica equals the disks.
-func (r *roundLab) awaitRound(limit time.Duration) {
+func (r *roundFleet) awaitRound(limit time.Duration) {
 	r.t.Helper()
 	began := time.Now()
 	for synctest.Wait(); ; synctest.Wait() {
@@ -227,7 +227,7 @@ func (r *roundLab) awaitRound(limit time.Duration) {
 	}
 }
 
-func (r *roundLab) bases() (all []string) {
+func (r *roundFleet) bases() (all []string) {
 	for _, d := range r.replica().Copy.Disks {
 		all = append(all, d.Base)
 	}
@@ -235,7 +235,7 @@ func (r *roundLab) bases() (all []string) {
 }
 
 // wantBases fails if a disk was copied whole since bases returned these.
-func (r *roundLab) wantBases(want []string) {
+func (r *roundFleet) wantBases(want []string) {
 	r.t.Helper()
 	if got := r.bases(); !slices.Equal(got, want) {
 		r.t.Errorf("a full copy has replaced the bases %q by %q", want, got)
@@ -243,7 +243,7 @@ func (r *roundLab) wantBases(want []string) {
 }
 
 // replicaEvents returns what the history says of full copies.
-func (r *roundLab) replicaEvents() (all []string) {
+func (r *roundFleet) replicaEvents() (all []string) {
 	for e := range r.rec.State().EventsAfter(0) {
 		if e.Routine == state.Notable && strings.Contains(e.Message, "its replica") {
 			all = append(all, e.Message)
@@ -253,14 +253,14 @@ func (r *roundLab) replicaEvents() (all []string) {
 }
 
 // mostRoundMarks returns the largest number of marks of rounds that a file has.
-func (r *roundLab) mostRoundMarks() (most int) {
+func (r *roundFleet) mostRoundMarks() (most int) {
 	for _, d := range r.world.Truth().Disks {
 		most = max(most, strings.Count(d.Marks, "replica-"))
 	}
 	return most
 }
 
-func (r *roundLab) awaitActivity(prefix string) {
+func (r *roundFleet) awaitActivity(prefix string) {
 	r.t.Helper()
 	r.timeUntil(3*time.Hour, prefix, func() bool { return strings.HasPrefix(r.status().Activity, prefix) })
 }

@@ -64,10 +64,10 @@ func (h gaugedHost) AddLayers(ctx context.Context, uuid string, layers []hypervi
 
 // withGauges is withReplica for a guest on kvm1, behind a gaugedDriver. prepare runs before the controller starts.
 func withGauges(
-	t *testing.T, opts sim.Options, prepare func(*roundLab, *gaugedDriver), test func(*roundLab, *gaugedDriver),
+	t *testing.T, opts sim.Options, prepare func(*roundFleet, *gaugedDriver), test func(*roundFleet, *gaugedDriver),
 ) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, opts)
+		r := newRoundFleet(t, 2, 1, opts)
 		d := &gaugedDriver{Driver: r.world}
 		r.drv, r.spec.Instances[0].Host = d, "host.kvm1"
 		prepare(r, d)
@@ -80,10 +80,10 @@ func withGauges(
 
 // A guest that trims its file systems marks all their free space as changed.
 func TestTrimOfALargeDiskNeedsNoRoom(t *testing.T) {
-	trim := func(_ *roundLab, d *gaugedDriver) {
+	trim := func(_ *roundFleet, d *gaugedDriver) {
 		d.changes = func(string, int64) int64 { return 64 << 40 }
 	}
-	withGauges(t, quickHosts, trim, func(r *roundLab, _ *gaugedDriver) {
+	withGauges(t, quickHosts, trim, func(r *roundFleet, _ *gaugedDriver) {
 		bases := r.bases()
 		r.write()
 		r.awaitRound(oneRound)
@@ -98,7 +98,7 @@ func TestLayerIsSentOnlyIfItsMergeFits(t *testing.T) {
 	for name, freeBeside := range map[string]int64{"copied": 1 << 40, "streamed": 6 << 20} {
 		t.Run(name, func(t *testing.T) {
 			opts := sim.Options{Latency: time.Millisecond, BlockBytes: 2 << 20, KeepContent: 16 << 20}
-			withGauges(t, opts, func(*roundLab, *gaugedDriver) {}, func(r *roundLab, d *gaugedDriver) {
+			withGauges(t, opts, func(*roundFleet, *gaugedDriver) {}, func(r *roundFleet, d *gaugedDriver) {
 				d.free.Store("kvm1", freeBeside)
 				d.free.Store("kvm2", int64(8<<20)) // It can spare about half, which is enough for a layer, but not twice.
 				time.Sleep(3 * oneRound)
@@ -123,10 +123,10 @@ func TestLayerIsSentOnlyIfItsMergeFits(t *testing.T) {
 // The guest writes between the first round of its move and the layers, and then never again.
 func TestMoveSendsWritesThatOnlyTheDiskBelowALayerKnowsOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, false)
+		f := newFleet(t, 3, false)
 		var want []sim.Data
-		l.drv = &gaugedDriver{
-			Driver: l.world, beforeLayers: func() { want = l.writeAll(3) },
+		f.drv = &gaugedDriver{
+			Driver: f.world, beforeLayers: func() { want = f.writeAll(3) },
 			changes: func(path string, bytes int64) int64 {
 				if strings.Contains(path, "-top") {
 					return 0
@@ -134,21 +134,21 @@ func TestMoveSendsWritesThatOnlyTheDiskBelowALayerKnowsOf(t *testing.T) {
 				return bytes
 			},
 		}
-		l.startController()
-		defer l.kill()
-		withReplicaToMoveOnto(l)
-		drainFirst(l)
-		l.apply()
-		if got := l.readAll(); l.only().Host != "host.kvm2" || !slices.Equal(got, want) {
-			t.Errorf("the guest has %v on %s, want %v", got, l.only().Host, want)
+		f.startController()
+		defer f.kill()
+		withReplicaToMoveOnto(f)
+		drainFirst(f)
+		f.apply()
+		if got := f.readAll(); f.only().Host != "host.kvm2" || !slices.Equal(got, want) {
+			t.Errorf("the guest has %v on %s, want %v", got, f.only().Host, want)
 		}
 	})
 }
 
 // whileSending runs a test once the first copy of a guest on kvm1 has been read, and has an hour of sending ahead.
-func whileSending(t *testing.T, hosts int, test func(*roundLab)) {
+func whileSending(t *testing.T, hosts int, test func(*roundFleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, hosts, 1, slowCopies)
+		r := newRoundFleet(t, hosts, 1, slowCopies)
 		r.spec.Instances[0].Host, r.lateCreates = "host.kvm1", true
 		r.world.Inject(sim.Fault{Kind: sim.Delay, Method: "SendVolume", After: time.Hour, Times: 1})
 		r.begin()
@@ -158,12 +158,12 @@ func whileSending(t *testing.T, hosts int, test func(*roundLab)) {
 	})
 }
 
-func (r *roundLab) hasScratch() bool {
+func (r *roundFleet) hasScratch() bool {
 	return slices.ContainsFunc(r.filesOn("kvm1"), func(file string) bool { return strings.Contains(file, "-scratch-") })
 }
 
 func TestTemporaryCopiesGiveWayToTheGuestsOfTheirPool(t *testing.T) {
-	whileSending(t, 2, func(r *roundLab) {
+	whileSending(t, 2, func(r *roundFleet) {
 		if !r.hasScratch() {
 			t.Fatalf("kvm1 has only %q", r.filesOn("kvm1"))
 		}
@@ -175,7 +175,7 @@ func TestTemporaryCopiesGiveWayToTheGuestsOfTheirPool(t *testing.T) {
 }
 
 func TestRoundWithoutProgressIsEnded(t *testing.T) {
-	whileSending(t, 2, func(r *roundLab) {
+	whileSending(t, 2, func(r *roundFleet) {
 		took := r.timeUntil(20*time.Minute, "the end of the round", func() bool { return r.status().Error != "" })
 		if s := r.status(); took < 14*time.Minute || !strings.Contains(s.Error, "no progress for 15m") || r.hasScratch() {
 			t.Errorf("after %s the status is %+v, and kvm1 has %q", took, s, r.filesOn("kvm1"))
@@ -185,7 +185,7 @@ func TestRoundWithoutProgressIsEnded(t *testing.T) {
 }
 
 func TestSendingEndsWhenTheGuestHasLeft(t *testing.T) {
-	whileSending(t, 3, func(r *roundLab) {
+	whileSending(t, 3, func(r *roundFleet) {
 		began := r.status().Began
 		r.spec.Instances[0].Host = map[string]spec.Address{"kvm2": "host.kvm3", "kvm3": "host.kvm2"}[r.partner()]
 		r.apply()
@@ -201,17 +201,17 @@ func TestSendingEndsWhenTheGuestHasLeft(t *testing.T) {
 }
 
 func TestRoundsPauseAndGoOn(t *testing.T) {
-	for want, pause := range map[string]func(*roundLab) (end state.Command){
-		"the site is shut down": func(r *roundLab) state.Command {
+	for want, pause := range map[string]func(*roundFleet) (end state.Command){
+		"the site is shut down": func(r *roundFleet) state.Command {
 			r.mustCommit(state.Command{SetSite: &state.SetSite{Site: &state.Site{Stage: state.SiteStopping}}})
 			return state.Command{SetSite: &state.SetSite{Version: r.rec.State().Site.Version}}
 		},
-		"is being serviced": func(r *roundLab) state.Command {
+		"is being serviced": func(r *roundFleet) state.Command {
 			host := state.RollHost{Host: state.HostRef{Name: r.partner()}, Wave: 1, Stage: state.RollEmpty}
 			r.mustCommit(state.Command{SetRoll: &state.SetRoll{Roll: &state.Roll{Hosts: []state.RollHost{host}}}})
 			return state.Command{SetRoll: &state.SetRoll{Version: r.rec.State().Roll.Version}}
 		},
-		"its stack is held": func(r *roundLab) state.Command {
+		"its stack is held": func(r *roundFleet) state.Command {
 			r.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Hold: true}})
 			_, err := r.c.Observe(r.t.Context(), nil)
 			r.must(err)
@@ -220,7 +220,7 @@ func TestRoundsPauseAndGoOn(t *testing.T) {
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
-			whileSending(t, 2, func(r *roundLab) {
+			whileSending(t, 2, func(r *roundFleet) {
 				end := pause(r)
 				time.Sleep(time.Minute)
 				r.takeCalls()
@@ -237,7 +237,7 @@ func TestRoundsPauseAndGoOn(t *testing.T) {
 }
 
 func TestFrozenGuestDoesNotWaitForThePauseAfterFailures(t *testing.T) {
-	withReplica(t, sim.Options{Latency: time.Millisecond, Freeze: 20 * time.Second}, func(r *roundLab) {
+	withReplica(t, sim.Options{Latency: time.Millisecond, Freeze: 20 * time.Second}, func(r *roundFleet) {
 		mend := r.world.Inject(sim.Fault{Kind: sim.Fail, Method: "MeasureChanges"})
 		time.Sleep(time.Hour)
 		mend()
@@ -257,7 +257,7 @@ func TestFrozenGuestDoesNotWaitForThePauseAfterFailures(t *testing.T) {
 
 func TestFailingStreamsCollectNoMarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, slowCopies)
+		r := newRoundFleet(t, 2, 1, slowCopies)
 		r.withoutRoomBeside()
 		r.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "CreateVolume"})
 		r.begin()

@@ -24,9 +24,9 @@ const oneRound = roundInterval + time.Minute
 var quickHosts = sim.Options{Latency: time.Millisecond}
 
 // withReplica runs a test once the first guest's replica has its first copy.
-func withReplica(t *testing.T, opts sim.Options, test func(*roundLab)) {
+func withReplica(t *testing.T, opts sim.Options, test func(*roundFleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, opts)
+		r := newRoundFleet(t, 2, 1, opts)
 		r.begin()
 		defer r.end()
 		r.awaitRound(oneRound)
@@ -35,7 +35,7 @@ func withReplica(t *testing.T, opts sim.Options, test func(*roundLab)) {
 }
 
 func TestRoundsKeepAllDisksAtOneInstant(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		bases, events := r.bases(), r.rec.State().LastEvent
 		r.onCall(func(name string) {
 			r.checkOneInstant("after " + name)
@@ -60,7 +60,7 @@ func TestRoundsKeepAllDisksAtOneInstant(t *testing.T) {
 }
 
 func TestRoundsSendOnlyDisksThatHaveChanged(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		r.takeCalls()
 		r.awaitRound(oneRound)
 		if calls := r.takeCalls(); calls["BackUpDisks"]+calls["CreateVolume"] > 0 {
@@ -76,7 +76,7 @@ func TestRoundsSendOnlyDisksThatHaveChanged(t *testing.T) {
 }
 
 func TestReplicaOfAStoppedGuestNeitherAgesNorNeedsCopiers(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		r.write()
 		r.setPower(spec.Stopped)
 		r.apply()
@@ -104,12 +104,12 @@ func TestRoundSurvivesADisturbanceAtEveryCall(t *testing.T) {
 	if tier.Samples(t, tier.CI) {
 		stride = 9
 	}
-	inject := func(f sim.Fault) func(*roundLab) {
+	inject := func(f sim.Fault) func(*roundFleet) {
 		f.Times = 1
-		return func(r *roundLab) { r.world.Inject(f) }
+		return func(r *roundFleet) { r.world.Inject(f) }
 	}
-	for name, disturb := range map[string]func(*roundLab){
-		"crash": func(r *roundLab) { r.rec.Depose(); r.cancelRounds() },
+	for name, disturb := range map[string]func(*roundFleet){
+		"crash": func(r *roundFleet) { r.rec.Depose(); r.cancelRounds() },
 		"lost":  inject(sim.Fault{Kind: sim.Lose}),
 		"late":  inject(sim.Fault{Kind: sim.Late, After: roundInterval + 2*time.Minute}),
 	} {
@@ -128,9 +128,9 @@ func TestRoundSurvivesADisturbanceAtEveryCall(t *testing.T) {
 }
 
 // disturbRound reports whether the round has an n-th call.
-func disturbRound(t *testing.T, n int, isFirst bool, disturb func(*roundLab)) (reached bool) {
+func disturbRound(t *testing.T, n int, isFirst bool, disturb func(*roundFleet)) (reached bool) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, quickHosts)
+		r := newRoundFleet(t, 2, 1, quickHosts)
 		r.lateCreates = true
 		r.begin()
 		defer r.end()
@@ -174,7 +174,7 @@ func disturbRound(t *testing.T, n int, isFirst bool, disturb func(*roundLab)) (r
 }
 
 func TestHalfMergedBaseIsMergedAgain(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		bases := r.bases()
 		for range 4 {
 			r.write()
@@ -194,9 +194,9 @@ func TestHalfMergedBaseIsMergedAgain(t *testing.T) {
 }
 
 func TestDamageLeadsToAFullCopy(t *testing.T) {
-	for want, damage := range map[string]func(*roundLab){
-		"is gone": func(r *roundLab) { r.must(r.world.DeleteFiles(r.partner(), r.bases()[0])) },
-		"another length or mtime": func(r *roundLab) {
+	for want, damage := range map[string]func(*roundFleet){
+		"is gone": func(r *roundFleet) { r.must(r.world.DeleteFiles(r.partner(), r.bases()[0])) },
+		"another length or mtime": func(r *roundFleet) {
 			id, err := r.world.DefineForeign(r.partner(), "trial", r.bases()[0])
 			r.must(err)
 			r.workByHand(r.partner(), id, 555)
@@ -204,13 +204,13 @@ func TestDamageLeadsToAFullCopy(t *testing.T) {
 			_ = h.DestroyDomain(r.t.Context(), id) // It may be off already.
 			r.must(h.UndefineDomain(r.t.Context(), id))
 		},
-		"bitmap of the changes was lost": func(r *roundLab) {
+		"bitmap of the changes was lost": func(r *roundFleet) {
 			r.world.SetCondition(r.hostName(r.only().Host), sim.Down)
 			r.world.SetCondition(r.hostName(r.only().Host), sim.Up)
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
-			withReplica(t, quickHosts, func(r *roundLab) {
+			withReplica(t, quickHosts, func(r *roundFleet) {
 				bases := r.bases()
 				r.write()
 				damage(r)
@@ -232,13 +232,13 @@ func TestDamageLeadsToAFullCopy(t *testing.T) {
 }
 
 func TestRoundsLeaveOtherDomainsAndDisksAlone(t *testing.T) {
-	for want, meddle := range map[string]func(*roundLab){
-		"domain trial on": func(r *roundLab) {
+	for want, meddle := range map[string]func(*roundFleet){
+		"domain trial on": func(r *roundFleet) {
 			_, err := r.world.DefineForeign(r.partner(), "trial", r.bases()[0])
 			r.must(err)
 		},
-		"other disks than recorded": func(r *roundLab) { r.snapshotByHand(r.only()) },
-		"ahead of the record": func(r *roundLab) {
+		"other disks than recorded": func(r *roundFleet) { r.snapshotByHand(r.only()) },
+		"ahead of the record": func(r *roundFleet) {
 			h := r.world.OpenDirect(r.hostName(r.only().Host))
 			d, err := h.GetDomain(r.t.Context(), r.only().UUID)
 			r.must(err)
@@ -248,7 +248,7 @@ func TestRoundsLeaveOtherDomainsAndDisksAlone(t *testing.T) {
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
-			withReplica(t, quickHosts, func(r *roundLab) {
+			withReplica(t, quickHosts, func(r *roundFleet) {
 				r.write()
 				meddle(r)
 				r.takeCalls()
@@ -263,7 +263,7 @@ func TestRoundsLeaveOtherDomainsAndDisksAlone(t *testing.T) {
 }
 
 func TestGrownDiskStaysIncremental(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		bases := r.bases()
 		r.volumes(2048, 0)
 		r.apply()
@@ -278,7 +278,7 @@ func TestGrownDiskStaysIncremental(t *testing.T) {
 }
 
 func TestReplicaThatIsGivenUpLeavesNothing(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		partner := r.partner()
 		r.write()
 		r.awaitRound(oneRound)
@@ -295,7 +295,7 @@ func TestReplicaThatIsGivenUpLeavesNothing(t *testing.T) {
 }
 
 func TestFullCopyDropsMarksThatTheRecordHasForgotten(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		block := r.spec.Instances[0].Replica
 		for range 3 {
 			mend := r.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DropMarks"})
@@ -314,7 +314,7 @@ func TestFullCopyDropsMarksThatTheRecordHasForgotten(t *testing.T) {
 
 func TestDueRoundsRunWithoutAServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, sim.Options{GuestWrites: 1 << 30, UploadSpeed: 50 << 20})
+		r := newRoundFleet(t, 2, 1, sim.Options{GuestWrites: 1 << 30, UploadSpeed: 50 << 20})
 		r.startController()
 		defer r.kill()
 		r.apply()
@@ -354,7 +354,7 @@ func TestRoundsOfADay(t *testing.T) {
 // measureRounds has each guest write in each interval.
 func measureRounds(t *testing.T, hosts, guests int, period time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, hosts, guests, sim.Options{Latency: 10 * time.Millisecond})
+		r := newRoundFleet(t, hosts, guests, sim.Options{Latency: 10 * time.Millisecond})
 		r.begin()
 		defer r.end()
 		time.Sleep(2 * roundInterval)
@@ -391,7 +391,7 @@ func measureRounds(t *testing.T, hosts, guests int, period time.Duration) {
 var slowCopies = sim.Options{Latency: time.Millisecond, GuestWrites: 5 << 30, UploadSpeed: 2 << 20}
 
 // reboot returns how long a hard reboot of the first guest takes.
-func (r *roundLab) reboot() time.Duration {
+func (r *roundFleet) reboot() time.Duration {
 	r.t.Helper()
 	r.do(plan.Ask{Action: plan.AskReboot, Instance: r.only().Address, Hard: true})
 	op := r.lastOperation(state.Reboot)
@@ -402,22 +402,22 @@ func (r *roundLab) reboot() time.Duration {
 }
 
 // withoutRoomBeside leaves the guests' hosts no room for a second copy of a disk.
-func (r *roundLab) withoutRoomBeside() {
+func (r *roundFleet) withoutRoomBeside() {
 	r.spec.Instances[0].Host = "host.kvm1"
 	r.spec.Hosts[0].Capacity.Disk = 12 << 10
 }
 
 func TestOperationEndsAReadingAndWaitsForNoPartner(t *testing.T) {
-	for name, trouble := range map[string]func(*roundLab){
-		"well":      func(*roundLab) {},
-		"dead":      func(r *roundLab) { r.world.SetCondition(r.partner(), sim.Down) },
-		"hung":      func(r *roundLab) { r.world.SetCondition(r.partner(), sim.Hung) },
-		"hung pool": func(r *roundLab) { r.world.SetPoolHung(r.partner(), "/srv/vms", true) },
+	for name, trouble := range map[string]func(*roundFleet){
+		"well":      func(*roundFleet) {},
+		"dead":      func(r *roundFleet) { r.world.SetCondition(r.partner(), sim.Down) },
+		"hung":      func(r *roundFleet) { r.world.SetCondition(r.partner(), sim.Hung) },
+		"hung pool": func(r *roundFleet) { r.world.SetPoolHung(r.partner(), "/srv/vms", true) },
 	} {
 		for _, activity := range []string{"reading", "sending", "scanning"} {
 			t.Run(name+"/"+activity, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					r := newRoundLab(t, 2, 1, slowCopies)
+					r := newRoundFleet(t, 2, 1, slowCopies)
 					if activity == "scanning" {
 						r.withoutRoomBeside()
 					}
@@ -450,12 +450,12 @@ func TestOperationEndsAReadingAndWaitsForNoPartner(t *testing.T) {
 }
 
 func TestFreezeOfADeadLeadersRoundIsEnded(t *testing.T) {
-	for name, next := range map[string]func(*roundLab){
-		"by an operation": func(r *roundLab) {
+	for name, next := range map[string]func(*roundFleet){
+		"by an operation": func(r *roundFleet) {
 			r.volumes(2048, 0)
 			r.apply()
 		},
-		"by the next leader": func(r *roundLab) {
+		"by the next leader": func(r *roundFleet) {
 			r.world.SetCondition(r.partner(), sim.Down)
 			_, err := r.c.Observe(r.t.Context(), nil)
 			r.must(err)
@@ -464,7 +464,7 @@ func TestFreezeOfADeadLeadersRoundIsEnded(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withReplica(t, sim.Options{Latency: time.Millisecond, Freeze: 20 * time.Second}, func(r *roundLab) {
+			withReplica(t, sim.Options{Latency: time.Millisecond, Freeze: 20 * time.Second}, func(r *roundFleet) {
 				r.write()
 				r.timeUntil(oneRound, "the freeze", r.isAnyQuiesced)
 				r.crash()
@@ -482,7 +482,7 @@ func TestFreezeOfADeadLeadersRoundIsEnded(t *testing.T) {
 
 func TestTroubleOfOneReplicaHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 3, 18, quickHosts)
+		r := newRoundFleet(t, 3, 18, quickHosts)
 		r.begin()
 		defer r.end()
 		r.awaitRound(oneRound)
@@ -512,7 +512,7 @@ func TestTroubleOfOneReplicaHoldsUpNoOther(t *testing.T) {
 
 func TestFullCopiesTakeTurnsBesideOtherRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 7, slowCopies)
+		r := newRoundFleet(t, 2, 7, slowCopies)
 		for i := range r.spec.Instances {
 			r.spec.Instances[i].Host, r.spec.Instances[i].Replica = "host.kvm1", nil
 		}
@@ -541,27 +541,27 @@ func TestFullCopiesTakeTurnsBesideOtherRounds(t *testing.T) {
 }
 
 func TestRoundsWaitForHostsAndGuests(t *testing.T) {
-	for want, hinder := range map[string]func(*roundLab){
-		"doesn't answer": func(r *roundLab) {
+	for want, hinder := range map[string]func(*roundFleet){
+		"doesn't answer": func(r *roundFleet) {
 			r.world.SetCondition(r.partner(), sim.Cut)
 			_, err := r.c.Observe(r.t.Context(), nil)
 			r.must(err)
 		},
-		"the guest is frozen": func(r *roundLab) {
+		"the guest is frozen": func(r *roundFleet) {
 			r.mustCommit(state.Command{Freeze: &state.Freeze{Instance: r.only().Address, Why: "of a test"}})
 		},
-		"the guest is rescued": func(r *roundLab) {
+		"the guest is rescued": func(r *roundFleet) {
 			r.rescue()
 			r.apply()
 		},
-		"is fenced": func(r *roundLab) {
+		"is fenced": func(r *roundFleet) {
 			_, host := r.vm(0)
 			r.killHost(host)
 			r.apply()
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
-			withReplica(t, quickHosts, func(r *roundLab) {
+			withReplica(t, quickHosts, func(r *roundFleet) {
 				r.write()
 				hinder(r)
 				r.takeCalls()
@@ -576,7 +576,7 @@ func TestRoundsWaitForHostsAndGuests(t *testing.T) {
 
 func TestReplicaIsFilledAgainWhenItsHostIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 3, 1, slowCopies)
+		r := newRoundFleet(t, 3, 1, slowCopies)
 		r.begin()
 		defer r.end()
 		r.awaitRound(3 * time.Hour)
@@ -593,7 +593,7 @@ func TestReplicaIsFilledAgainWhenItsHostIsRemoved(t *testing.T) {
 
 func TestRelayedLayersKeepToTheBandwidthOfMigrations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, sim.Options{BlockBytes: 2 << 20, KeepContent: 16 << 20})
+		r := newRoundFleet(t, 2, 1, sim.Options{BlockBytes: 2 << 20, KeepContent: 16 << 20})
 		r.spec.Migration.BandwidthMiBps = 1
 		r.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SendVolume"})
 		r.begin()
@@ -613,7 +613,7 @@ func TestRelayedLayersKeepToTheBandwidthOfMigrations(t *testing.T) {
 }
 
 func TestRoundDoesNotFillThePartnersPool(t *testing.T) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		r.world.SetPoolFull(r.partner(), "", true)
 		time.Sleep(3 * oneRound)
 		r.write()
@@ -629,7 +629,7 @@ func TestRoundDoesNotFillThePartnersPool(t *testing.T) {
 
 func TestBackupsAndRoundsBothStayIncremental(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, quickHosts)
+		r := newRoundFleet(t, 2, 1, quickHosts)
 		r.spec.Instances[0].Backup = &spec.Backup{Interval: time.Hour, Keep: 7, Folder: "daily"}
 		r.begin()
 		defer r.end()
@@ -652,7 +652,7 @@ func TestBackupsAndRoundsBothStayIncremental(t *testing.T) {
 // A stream holds the guest's backup job for longer than the time between two backups.
 func TestStreamedCopyAndBackupsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoundLab(t, 2, 1, slowCopies)
+		r := newRoundFleet(t, 2, 1, slowCopies)
 		r.withoutRoomBeside()
 		r.spec.Instances[0].Backup = &spec.Backup{Interval: 30 * time.Minute, Keep: 50, Folder: "daily"}
 		r.begin()

@@ -12,53 +12,53 @@ import (
 )
 
 // shelveOnFirst shelves a guest of the first host, and returns what its disks hold.
-func (l *lab) shelveOnFirst() []sim.Data {
-	l.wantInstances(1)
-	l.applyOnFirst()
-	want := l.writeAll(1)
-	l.setPower(spec.Shelved)
-	l.apply()
+func (f *fleet) shelveOnFirst() []sim.Data {
+	f.wantInstances(1)
+	f.applyOnFirst()
+	want := f.writeAll(1)
+	f.setPower(spec.Shelved)
+	f.apply()
 	return want
 }
 
-func removeFirst(l *lab) { l.spec.Hosts = l.spec.Hosts[1:] }
+func removeFirst(f *fleet) { f.spec.Hosts = f.spec.Hosts[1:] }
 
 func TestShelvedGuestOutlivesItsHost(t *testing.T) {
-	dies := func(host int) func(*lab) { return func(l *lab) { l.killHost(host) } }
-	isCut := func(l *lab) { l.world.SetCondition("kvm1", sim.Cut) }
-	isPurged := func(l *lab) { l.passDays(2) }
-	for name, events := range map[string][]func(*lab){
+	dies := func(host int) func(*fleet) { return func(f *fleet) { f.killHost(host) } }
+	isCut := func(f *fleet) { f.world.SetCondition("kvm1", sim.Cut) }
+	isPurged := func(f *fleet) { f.passDays(2) }
+	for name, events := range map[string][]func(*fleet){
 		"silent":          {isCut},
 		"two die in turn": {dies(1), dies(2)},
 		"removed":         {removeFirst, isPurged, isCut},
 		"two are removed": {removeFirst, removeFirst, isPurged},
-		"two are drained": {drainFirst, func(l *lab) { l.setMode(2, spec.ModeDrain) }, func(l *lab) {
-			l.spec.Hosts = l.spec.Hosts[2:]
+		"two are drained": {drainFirst, func(f *fleet) { f.setMode(2, spec.ModeDrain) }, func(f *fleet) {
+			f.spec.Hosts = f.spec.Hosts[2:]
 		}, isPurged},
-		"after a takeover": {func(l *lab) { l.loseRecord(); l.takeover(); l.killHost(1) }},
-		"with an old record": {func(l *lab) {
-			old := l.rec.State()
-			l.applyEach(dies(1), func(l *lab) {
-				l.world.SetCondition("kvm1", sim.Up)
-				l.setMode(1, spec.ModeActive)
+		"after a takeover": {func(f *fleet) { f.loseRecord(); f.takeover(); f.killHost(1) }},
+		"with an old record": {func(f *fleet) {
+			old := f.rec.State()
+			f.applyEach(dies(1), func(f *fleet) {
+				f.world.SetCondition("kvm1", sim.Up)
+				f.setMode(1, spec.ModeActive)
 			}, isPurged)
-			l.kill()
-			l.useOldRecord(old)
-			l.startController()
-			l.takeover()
+			f.kill()
+			f.useOldRecord(old)
+			f.startController()
+			f.takeover()
 		}},
 	} {
 		for _, shared := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, shared=%t", name, shared), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := newLab(t, 3, shared)
-					l.startController()
-					defer func() { l.kill() }()
-					want := l.shelveOnFirst()
-					l.applyEach(events...)
-					l.setPower(spec.Running)
-					l.apply()
-					l.checkSees("when it is back", want)
+					f := newFleet(t, 3, shared)
+					f.startController()
+					defer func() { f.kill() }()
+					want := f.shelveOnFirst()
+					f.applyEach(events...)
+					f.setPower(spec.Running)
+					f.apply()
+					f.checkSees("when it is back", want)
 				})
 			})
 		}
@@ -67,28 +67,28 @@ func TestShelvedGuestOutlivesItsHost(t *testing.T) {
 
 func TestShelvedImagesStayIfTheirReplicaIsLost(t *testing.T) {
 	for _, afterApproval := range []bool{false, true} {
-		inLab(t, func(t *testing.T, l *lab) {
-			want, hosts := l.shelveOnFirst(), l.spec.Hosts
-			s, _ := l.rec.State().Shelved.Get("instance.vm[0]")
+		inFleet(t, func(t *testing.T, f *fleet) {
+			want, hosts := f.shelveOnFirst(), f.spec.Hosts
+			s, _ := f.rec.State().Shelved.Get("instance.vm[0]")
 			file := s.Replica.Images[0].Disk.Path
-			removeFirst(l)
+			removeFirst(f)
 			if afterApproval {
-				l.c.Halt()
-				l.approve()
+				f.c.Halt()
+				f.approve()
 			}
-			l.must(l.openHost(2).DeleteVolume(t.Context(), l.poolOfFile(file), disk.NameOf(file)))
-			l.kill()
-			l.startController()
-			l.passDays(1)
-			l.apply()
-			l.passDays(2)
+			f.must(f.openHost(2).DeleteVolume(t.Context(), f.poolOfFile(file), disk.NameOf(file)))
+			f.kill()
+			f.startController()
+			f.passDays(1)
+			f.apply()
+			f.passDays(2)
 			if afterApproval {
-				l.checkFailedWith(state.CopyShelvedImages, disk.NameOf(file))
+				f.checkFailedWith(state.CopyShelvedImages, disk.NameOf(file))
 			}
-			l.spec.Hosts = hosts
-			l.setPower(spec.Running)
-			l.apply()
-			l.checkSees("when it is back", want)
+			f.spec.Hosts = hosts
+			f.setPower(spec.Running)
+			f.apply()
+			f.checkSees("when it is back", want)
 		})
 	}
 }

@@ -21,8 +21,8 @@ import (
 const compareInterval = 4 * time.Hour
 
 // withComparedReplica is withReplica for a replica that is compared in each compareInterval.
-func withComparedReplica(t *testing.T, test func(*roundLab)) {
-	withReplica(t, quickHosts, func(r *roundLab) {
+func withComparedReplica(t *testing.T, test func(*roundFleet)) {
+	withReplica(t, quickHosts, func(r *roundFleet) {
 		r.spec.Instances[0].Replica.CompareInterval = compareInterval
 		r.apply()
 		test(r)
@@ -30,7 +30,7 @@ func withComparedReplica(t *testing.T, test func(*roundLab)) {
 }
 
 func TestBusyGuestIsComparedInTurnWithoutFalseAlarms(t *testing.T) {
-	withComparedReplica(t, func(r *roundLab) {
+	withComparedReplica(t, func(r *roundFleet) {
 		bases, events, copied := r.bases(), len(r.replicaEvents()), r.replica().Copy.ComparedAt()
 		r.onCall(func(string) { r.write() })
 		r.takeCalls()
@@ -59,7 +59,7 @@ func TestComparisonFindsDecayInEachPartOfAReplica(t *testing.T) {
 	for _, value := range []uint32{800, 803, 807} { // Their blocks are the first, one in the middle, and the last.
 		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 			t.Run(fmt.Sprint(value, " ", power), func(t *testing.T) {
-				withComparedReplica(t, func(r *roundLab) {
+				withComparedReplica(t, func(r *roundFleet) {
 					r.setPower(power)
 					r.apply()
 					bases := r.bases()
@@ -83,19 +83,10 @@ func TestComparisonFindsDecayInEachPartOfAReplica(t *testing.T) {
 	}
 }
 
-func (l *lab) trashNames(file string) bool {
-	for _, entry := range l.rec.State().Trash.All() {
-		if slices.ContainsFunc(entry.Disks, func(d state.Disk) bool { return d.Path == file }) {
-			return true
-		}
-	}
-	return false
-}
-
 func TestFailingComparisonLeavesTheReplicaFresh(t *testing.T) {
 	for _, method := range []string{"CopyRange", "SumRange"} {
 		t.Run(method, func(t *testing.T) {
-			withComparedReplica(t, func(r *roundLab) {
+			withComparedReplica(t, func(r *roundFleet) {
 				bases, copied := r.bases(), r.replica().Copy.ComparedAt()
 				mend := r.world.Inject(sim.Fault{Kind: sim.Fail, Method: method})
 				for time.Since(copied) < 2*compareInterval {
@@ -125,7 +116,7 @@ func TestComparisonSurvivesADisturbanceAtEveryCall(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for _, kind := range []string{"crash", "lost", "late"} {
 		for n, reached := 1, true; reached && !t.Failed(); n++ {
-			withReplica(t, quickHosts, func(r *roundLab) {
+			withReplica(t, quickHosts, func(r *roundFleet) {
 				r.lateCreates = true
 				r.spec.Instances[0].Replica.CompareInterval = roundInterval
 				r.apply()
@@ -137,7 +128,7 @@ func TestComparisonSurvivesADisturbanceAtEveryCall(t *testing.T) {
 }
 
 // disturbCall reports whether the next round has an n-th call.
-func (r *roundLab) disturbCall(n int, kind string) bool {
+func (r *roundFleet) disturbCall(n int, kind string) bool {
 	bases, term, calls := r.bases(), r.rec.Term(), 0
 	r.onCall(func(string) {
 		r.write()
@@ -175,30 +166,25 @@ func (r *roundLab) disturbCall(n int, kind string) bool {
 	return reached
 }
 
-func (l *lab) replicaBase(n int) (host, file string) {
-	c := l.rec.State().ReplicaOf(l.only()).Copy
-	return l.hostName(c.Host), c.Disks[n].Base
-}
-
 func TestMoveGivesNoGuestTheDecayOfItsReplica(t *testing.T) {
 	for _, s := range movingOntoReplicas {
 		t.Run(s.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, false)
-				l.startController()
-				defer func() { l.kill() }()
-				s.setup(l)
-				l.apply()
-				l.nextRound()
-				from, want := l.only().Host, l.readAll()
-				host, base := l.replicaBase(0)
-				l.must(l.world.DecayFiles(host, base, 807))
-				s.change(l)
-				l.apply()
-				if got := l.readAll(); !slices.Equal(got, want) || l.only().Host == from {
-					t.Errorf("it sees %v on %s, and saw %v\n%s", got, l.only().Host, want, l.dump())
+				f := newFleet(t, 3, false)
+				f.startController()
+				defer func() { f.kill() }()
+				s.setup(f)
+				f.apply()
+				f.nextRound()
+				from, want := f.only().Host, f.readAll()
+				host, base := f.replicaBase(0)
+				f.must(f.world.DecayFiles(host, base, 807))
+				s.change(f)
+				f.apply()
+				if got := f.readAll(); !slices.Equal(got, want) || f.only().Host == from {
+					t.Errorf("it sees %v on %s, and saw %v\n%s", got, f.only().Host, want, f.dump())
 				}
-				l.checkReplicasFollow()
+				f.checkReplicasFollow()
 			})
 		})
 	}
@@ -209,14 +195,14 @@ func TestMoveWithAHostThatFailsToCompare(t *testing.T) {
 		err   error
 		moves bool
 	}{{hypervisor.ErrUnsupported, true}, {hypervisor.ErrRefused, false}} {
-		inFailoverLab(t, replicatedOnFirst, func(l *lab, _, newest []sim.Data) {
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SumRange", Err: c.err})
-			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
-			if l.checkSees("after the move", newest); (l.only().Host == "host.kvm2") != c.moves {
-				t.Errorf("with %v it is on %s", c.err, l.only().Host)
+		inFailoverFleet(t, replicatedOnFirst, func(f *fleet, _, newest []sim.Data) {
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SumRange", Err: c.err})
+			f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
+			if f.checkSees("after the move", newest); (f.only().Host == "host.kvm2") != c.moves {
+				t.Errorf("with %v it is on %s", c.err, f.only().Host)
 			}
 			if !c.moves {
-				l.wantLastFailure(state.Migrate, "-no-compare")
+				f.wantLastFailure(state.Migrate, "-no-compare")
 			}
 		})
 	}
@@ -224,57 +210,57 @@ func TestMoveWithAHostThatFailsToCompare(t *testing.T) {
 
 var failOver = plan.Ask{Action: plan.AskRestore, Instance: "instance.vm", Replica: true}
 
-func backedUpAndReplicated(l *lab) {
-	managedOnFirst(l)
-	l.do(backUp)
-	l.replicateWrites()
+func backedUpAndReplicated(f *fleet) {
+	managedOnFirst(f)
+	f.do(backUp)
+	f.replicateWrites()
 }
 
 func TestFlawedReplicaWaitsForAPerson(t *testing.T) {
-	touch := func(l *lab) { l.must(l.world.TouchFiles(l.replicaBase(0))) }
+	touch := func(f *fleet) { f.must(f.world.TouchFiles(f.replicaBase(0))) }
 	for name, c := range map[string]struct {
-		flaw  func(*lab)
+		flaw  func(*fleet)
 		doubt string
 		want  func(saved []sim.Data) []sim.Data
 	}{
 		"another mtime": {touch, "in doubt", slices.Clone[[]sim.Data]},
-		"another mtime, which a round has seen": {func(l *lab) {
-			touch(l)
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "BackUpDisks", Times: 1})
+		"another mtime, which a round has seen": {func(f *fleet) {
+			touch(f)
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "BackUpDisks", Times: 1})
 			time.Sleep(2 * time.Minute)
-			if l.c.RunDueRounds(l.t.Context(), func(spec.Address, planner.RoundStatus) {}) == nil {
-				l.t.Fatal("the full copy has succeeded")
+			if f.c.RunDueRounds(f.t.Context(), func(spec.Address, planner.RoundStatus) {}) == nil {
+				f.t.Fatal("the full copy has succeeded")
 			}
 		}, "in doubt", slices.Clone[[]sim.Data]},
-		"a new volume": {func(l *lab) { l.volumes(1024, 0, 0); l.apply() }, "lacks volume.data[1]",
+		"a new volume": {func(f *fleet) { f.volumes(1024, 0, 0); f.apply() }, "lacks volume.data[1]",
 			func(saved []sim.Data) []sim.Data { return append(saved, sim.Data{}) }},
-		"a new root disk": {func(l *lab) { l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"}) },
+		"a new root disk": {func(f *fleet) { f.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"}) },
 			"lacks its root disk", func(saved []sim.Data) []sim.Data { return []sim.Data{{}, saved[1]} }},
-		"a deleted file": {func(l *lab) { l.must(l.world.DeleteFiles(l.replicaBase(1))) }, "lacks volume.data[0]",
+		"a deleted file": {func(f *fleet) { f.must(f.world.DeleteFiles(f.replicaBase(1))) }, "lacks volume.data[0]",
 			func(saved []sim.Data) []sim.Data { return []sim.Data{saved[0], {}} }},
 	} {
 		for _, loss := range []spec.HostLoss{spec.LossRestore, spec.LossRebuild} {
 			t.Run(fmt.Sprint(name, "/", loss), func(t *testing.T) {
-				inFailoverLab(t, backedUpAndReplicated, func(l *lab, saved, _ []sim.Data) {
-					c.flaw(l)
-					l.spec.Instances[0].OnHostLoss = loss
-					l.killHost(1)
-					if l.apply(); loss == spec.LossRebuild && !strings.Contains(fmt.Sprint(l.plan().Warnings), c.doubt) {
-						l.do(failOver) // Only an attempt finds out.
+				inFailoverFleet(t, backedUpAndReplicated, func(f *fleet, saved, _ []sim.Data) {
+					c.flaw(f)
+					f.spec.Instances[0].OnHostLoss = loss
+					f.killHost(1)
+					if f.apply(); loss == spec.LossRebuild && !strings.Contains(fmt.Sprint(f.plan().Warnings), c.doubt) {
+						f.do(failOver) // Only an attempt finds out.
 					}
-					l.apply()
-					if warnings := fmt.Sprint(l.plan().Warnings); l.only().Host != "host.kvm1" ||
+					f.apply()
+					if warnings := fmt.Sprint(f.plan().Warnings); f.only().Host != "host.kvm1" ||
 						!strings.Contains(warnings, c.doubt) || !strings.Contains(warnings, "restore -replica") {
-						t.Fatalf("it is on %s, and the plan says %s", l.only().Host, warnings)
+						t.Fatalf("it is on %s, and the plan says %s", f.only().Host, warnings)
 					}
-					l.do(failOver)
-					l.checkSees("after the failover", c.want(saved))
-					if b := l.rec.State().BackupsOf(l.only().UUID)[0]; b.Pinned != strings.Contains(c.doubt, "lacks") {
+					f.do(failOver)
+					f.checkSees("after the failover", c.want(saved))
+					if b := f.rec.State().BackupsOf(f.only().UUID)[0]; b.Pinned != strings.Contains(c.doubt, "lacks") {
 						t.Errorf("its backup is pinned: %v", b.Pinned)
 					}
-					l.reviveFirst()
-					l.apply()
-					l.checkReplicasFollow()
+					f.reviveFirst()
+					f.apply()
+					f.checkReplicasFollow()
 				})
 			})
 		}
@@ -282,51 +268,51 @@ func TestFlawedReplicaWaitsForAPerson(t *testing.T) {
 }
 
 func TestReplicaGetsItsImageBack(t *testing.T) {
-	movedOnce := func(l *lab) {
-		replicatedOnFirst(l)
-		l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
-		l.nextRound()
+	movedOnce := func(f *fleet) {
+		replicatedOnFirst(f)
+		f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"})
+		f.nextRound()
 	}
-	for name, use := range map[string]func(*lab){
-		"in a round":    (*lab).nextRound,
-		"in a failover": func(l *lab) { l.killHost(2); l.apply() },
-		"in a move":     func(l *lab) { l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}) },
+	for name, use := range map[string]func(*fleet){
+		"in a round":    (*fleet).nextRound,
+		"in a failover": func(f *fleet) { f.killHost(2); f.apply() },
+		"in a move":     func(f *fleet) { f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inFailoverLab(t, movedOnce, func(l *lab, _, newest []sim.Data) {
-				_, base := l.replicaBase(0)
-				pool := hypervisor.Pool{Path: l.only().Pool.Dir()}
-				v, err := l.world.OpenDirect("kvm1").GetVolume(l.t.Context(), pool, strings.TrimPrefix(base, pool.Path+"/"))
-				l.must(err)
-				l.must(l.world.DeleteFiles("kvm1", v.BackingPath))
-				use(l)
-				files, err := l.world.OpenDirect("kvm1").StatFiles(l.t.Context(), []string{base, v.BackingPath})
-				if len(files) != 2 || l.trashNames(base) || (l.only().Host == "host.kvm1") == (name == "in a round") {
-					t.Errorf("the guest is on %s, and kvm1 has %v: %v\n%s", l.only().Host, files, err, l.dump())
+			inFailoverFleet(t, movedOnce, func(f *fleet, _, newest []sim.Data) {
+				_, base := f.replicaBase(0)
+				pool := hypervisor.Pool{Path: f.only().Pool.Dir()}
+				v, err := f.world.OpenDirect("kvm1").GetVolume(f.t.Context(), pool, strings.TrimPrefix(base, pool.Path+"/"))
+				f.must(err)
+				f.must(f.world.DeleteFiles("kvm1", v.BackingPath))
+				use(f)
+				files, err := f.world.OpenDirect("kvm1").StatFiles(f.t.Context(), []string{base, v.BackingPath})
+				if len(files) != 2 || f.trashNames(base) || (f.only().Host == "host.kvm1") == (name == "in a round") {
+					t.Errorf("the guest is on %s, and kvm1 has %v: %v\n%s", f.only().Host, files, err, f.dump())
 				}
-				l.checkSees("at the end", newest)
+				f.checkSees("at the end", newest)
 			})
 		})
 	}
 }
 
 func TestProtectedGuestFailsOverAndIsNeverBlanked(t *testing.T) {
-	for name, protect := range map[string]func(*lab){
-		"prevent_destroy": func(l *lab) { l.spec.Instances[0].Lifecycle.PreventDestroy = true },
-		"locked":          func(l *lab) { l.spec.Instances[0].Locked = "production" },
-		"its volume":      func(l *lab) { l.spec.Volumes[0].Lifecycle.PreventDestroy = true },
+	for name, protect := range map[string]func(*fleet){
+		"prevent_destroy": func(f *fleet) { f.spec.Instances[0].Lifecycle.PreventDestroy = true },
+		"locked":          func(f *fleet) { f.spec.Instances[0].Locked = "production" },
+		"its volume":      func(f *fleet) { f.spec.Volumes[0].Lifecycle.PreventDestroy = true },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inFailoverLab(t, backedUpAndReplicated, func(l *lab, saved, _ []sim.Data) {
-				protect(l)
-				if warnings := l.plan().Warnings; len(warnings) > 0 {
+			inFailoverFleet(t, backedUpAndReplicated, func(f *fleet, saved, _ []sim.Data) {
+				protect(f)
+				if warnings := f.plan().Warnings; len(warnings) > 0 {
 					t.Errorf("the plan warns %v", warnings)
 				}
-				l.apply()
-				l.killHost(1)
-				l.apply()
-				l.checkSees("after the failover", saved)
-				l.checkAdvisesNoRefusedRevert()
+				f.apply()
+				f.killHost(1)
+				f.apply()
+				f.checkSees("after the failover", saved)
+				f.checkAdvisesNoRefusedRevert()
 			})
 			for _, loss := range []spec.HostLoss{spec.LossRestore, spec.LossRebuild} {
 				if name != "its volume" || loss == spec.LossRestore {
@@ -338,9 +324,9 @@ func TestProtectedGuestFailsOverAndIsNeverBlanked(t *testing.T) {
 }
 
 // checkAdvisesNoRefusedRevert requires that neither an event nor the attention offers to revert a protected guest.
-func (l *lab) checkAdvisesNoRefusedRevert() {
-	l.t.Helper()
-	st := l.rec.State()
+func (f *fleet) checkAdvisesNoRefusedRevert() {
+	f.t.Helper()
+	st := f.rec.State()
 	var texts []string
 	for e := range st.EventsAfter(0) {
 		texts = append(texts, e.Message)
@@ -349,33 +335,33 @@ func (l *lab) checkAdvisesNoRefusedRevert() {
 		texts = append(texts, item.Remedy)
 	}
 	if text := strings.Join(texts, "\n"); strings.Contains(text, "novaplan revert") {
-		l.t.Errorf("it advises a revert:\n%s", text)
+		f.t.Errorf("it advises a revert:\n%s", text)
 	}
 }
 
 // keepsDown checks that a protected guest without a replica waits for its host, and that plans say so beforehand.
-func keepsDown(t *testing.T, protect func(*lab), loss spec.HostLoss) {
-	inFailoverLab(t, managedOnFirst, func(l *lab, _, _ []sim.Data) {
-		l.do(backUp)
+func keepsDown(t *testing.T, protect func(*fleet), loss spec.HostLoss) {
+	inFailoverFleet(t, managedOnFirst, func(f *fleet, _, _ []sim.Data) {
+		f.do(backUp)
 		if loss == spec.LossRebuild {
-			l.volumes(0)
-			l.apply()
+			f.volumes(0)
+			f.apply()
 		}
-		protect(l)
-		l.spec.Instances[0].OnHostLoss = loss
-		if p := l.plan(); len(p.Errors) > 0 || len(p.Warnings) != 1 || p.Warnings[0].Code != plan.CodeStaysDown {
+		protect(f)
+		f.spec.Instances[0].OnHostLoss = loss
+		if p := f.plan(); len(p.Errors) > 0 || len(p.Warnings) != 1 || p.Warnings[0].Code != plan.CodeStaysDown {
 			t.Errorf("with %s the plan has %v and %v", loss, p.Errors, p.Warnings)
 		}
-		l.apply()
-		l.killHost(1)
-		if l.apply(); l.only().Host != "host.kvm1" {
+		f.apply()
+		f.killHost(1)
+		if f.apply(); f.only().Host != "host.kvm1" {
 			t.Errorf("with %s it has come back without its data", loss)
 		}
 	})
 }
 
 func TestRoundFreezesNothingUnasked(t *testing.T) {
-	withReplica(t, sim.Options{Latency: time.Millisecond, Freeze: 20 * time.Second}, func(r *roundLab) {
+	withReplica(t, sim.Options{Latency: time.Millisecond, Freeze: 20 * time.Second}, func(r *roundFleet) {
 		r.spec.Instances[0].Replica.Quiesce = false
 		r.apply()
 		r.write()
@@ -389,7 +375,7 @@ func TestRoundFreezesNothingUnasked(t *testing.T) {
 }
 
 func TestQuiesceWithoutAnAgentWarnsOnce(t *testing.T) {
-	withReplica(t, sim.Options{Latency: time.Millisecond}, func(r *roundLab) {
+	withReplica(t, sim.Options{Latency: time.Millisecond}, func(r *roundFleet) {
 		r.spec.Instances[0].Replica.Quiesce = true
 		r.apply()
 		for range 2 {
@@ -407,7 +393,7 @@ func TestQuiesceWithoutAnAgentWarnsOnce(t *testing.T) {
 // A copier outlives a crash of libvirt, and keeps the disks of its stopped guest locked until EndCopy.
 func TestLeftCopierIsEnded(t *testing.T) {
 	t.Run("before the next round", func(t *testing.T) {
-		withReplica(t, quickHosts, func(r *roundLab) {
+		withReplica(t, quickHosts, func(r *roundFleet) {
 			r.setPower(spec.Stopped)
 			r.apply()
 			r.awaitRound(oneRound)
@@ -423,13 +409,13 @@ func TestLeftCopierIsEnded(t *testing.T) {
 		})
 	})
 	t.Run("for a start", func(t *testing.T) {
-		inFailoverLab(t, managedOnFirst, func(l *lab, _, newest []sim.Data) {
-			l.setPower(spec.Stopped)
-			l.apply()
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Err: hypervisor.ErrLocked, Times: 1})
-			l.setPower(spec.Running)
-			l.apply()
-			l.checkSees("after the start", newest)
+		inFailoverFleet(t, managedOnFirst, func(f *fleet, _, newest []sim.Data) {
+			f.setPower(spec.Stopped)
+			f.apply()
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Err: hypervisor.ErrLocked, Times: 1})
+			f.setPower(spec.Running)
+			f.apply()
+			f.checkSees("after the start", newest)
 		})
 	})
 }

@@ -11,43 +11,43 @@ import (
 
 // TestADomainHasTheLastRequest: after any operation, the domain's stamp has the ID of the request that caused it.
 func TestADomainHasTheLastRequest(t *testing.T) {
-	asked := func(a plan.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
+	asked := func(a plan.Ask) func(*fleet) { a.Instance = "instance.vm"; return ask(a) }
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.volumes(1024, 0)
-		l.apply()
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.volumes(1024, 0)
+		f.apply()
 		for _, change := range []struct {
 			action state.Action
-			do     func(*lab)
+			do     func(*fleet)
 		}{
-			{state.Stop, func(l *lab) { l.setPower(spec.Stopped) }},
+			{state.Stop, func(f *fleet) { f.setPower(spec.Stopped) }},
 			{state.TakeSnapshot, asked(plan.Ask{Action: plan.AskSnapshot})},
-			{state.StartUp, func(l *lab) { l.setPower(spec.Running) }},
-			{state.Pause, func(l *lab) { l.setPower(spec.Paused) }},
-			{state.Resume, func(l *lab) { l.setPower(spec.Running) }},
-			{state.Suspend, func(l *lab) { l.setPower(spec.Suspended) }},
-			{state.StartUp, func(l *lab) { l.setPower(spec.Running) }},
+			{state.StartUp, func(f *fleet) { f.setPower(spec.Running) }},
+			{state.Pause, func(f *fleet) { f.setPower(spec.Paused) }},
+			{state.Resume, func(f *fleet) { f.setPower(spec.Running) }},
+			{state.Suspend, func(f *fleet) { f.setPower(spec.Suspended) }},
+			{state.StartUp, func(f *fleet) { f.setPower(spec.Running) }},
 			{state.TakeSnapshot, asked(plan.Ask{Action: plan.AskSnapshot})},
-			{state.GrowVolume, func(l *lab) { l.volumes(2048, 0) }},
+			{state.GrowVolume, func(f *fleet) { f.volumes(2048, 0) }},
 			{state.Reboot, asked(plan.Ask{Action: plan.AskReboot})},
 			{state.Migrate, asked(plan.Ask{Action: plan.AskMigrate})},
-			{state.Resize, (*lab).grow},
-			{state.Detach, func(l *lab) { l.volumes(2048) }},
-			{state.Rebuild, (*lab).newImage},
+			{state.Resize, (*fleet).grow},
+			{state.Detach, func(f *fleet) { f.volumes(2048) }},
+			{state.Rebuild, (*fleet).newImage},
 		} {
-			change.do(l)
-			ids := l.approve()
-			if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
+			change.do(f)
+			ids := f.approve()
+			if err := f.c.AwaitOperations(t.Context(), ids); err != nil {
 				t.Fatal(err)
 			}
-			op, _ := l.rec.State().Operations.Get(ids[0])
+			op, _ := f.rec.State().Operations.Get(ids[0])
 			if op.Action != change.action || op.Phase != state.Done {
 				t.Fatalf("%s: %+v", change.action, op)
 			}
-			for _, d := range l.world.Truth().Domains {
+			for _, d := range f.world.Truth().Domains {
 				if d.Stamp.Request != op.Request || op.Request == "" {
 					t.Errorf("after %s %s the domain is stamped for %q, want %q",
 						change.action, op.Kind, d.Stamp.Request, op.Request)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,64 +28,39 @@ func TestRescueUnderFaults(t *testing.T) {
 
 func rescueUnderFaults(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 11))
-	l := newLab(t, 3, seed%2 == 0)
-	l.lateCreates = true
-	l.startController()
-	l.wantInstances(3)
-	l.apply()
+	f := newFleet(t, 3, seed%2 == 0)
+	f.lateCreates = true
+	f.startController()
+	f.wantInstances(3)
+	f.apply()
 	for range 6 {
-		l.disturb(random)
-		if l.setPower(spec.Running); random.IntN(2) == 0 {
-			l.rescue()
+		f.disturb(random)
+		if f.setPower(spec.Running); random.IntN(2) == 0 {
+			f.rescue()
 		}
-		l.tryToApply(time.Duration(random.IntN(60_000)) * time.Millisecond)
-		l.healSome(random)
+		f.tryToApply(time.Duration(random.IntN(60_000)) * time.Millisecond)
+		f.healSome(random)
 		if random.IntN(2) == 0 {
-			l.kill()
-			l.startController()
+			f.kill()
+			f.startController()
 		}
-		l.checkNoViolations()
+		f.checkNoViolations()
 	}
-	defer l.kill()
-	l.heal()
-	l.setPower(spec.Running)
+	defer f.kill()
+	f.heal()
+	f.setPower(spec.Running)
 	for range 6 {
-		l.tryToApply(time.Hour)
+		f.tryToApply(time.Hour)
 		time.Sleep(time.Minute)
-		if err := l.c.Housekeeping(t.Context()); err != nil {
+		if err := f.c.Housekeeping(t.Context()); err != nil {
 			t.Logf("housekeeping: %v", err)
 		}
 	}
-	l.checkPlanEmpty()
-	l.checkDisksKept()
-	l.checkBootDisks()
+	f.checkPlanEmpty()
+	f.checkDisksKept()
+	f.checkBootDisks()
 	if t.Failed() {
-		t.Logf("seed %d\n%s\n%s", seed, strings.Join(l.faults, "\n"), l.dump())
-	}
-}
-
-// checkBootDisks checks that exactly the rescued guests have a rescue disk, ahead of their own.
-func (l *lab) checkBootDisks() {
-	l.t.Helper()
-	for _, d := range stampedDomains(l.world.Truth()) {
-		in := l.instance(d.Stamp.Address)
-		if in == nil {
-			continue
-		}
-		roles := make([]hypervisor.DiskRole, len(d.Definition.Disks))
-		for i, disk := range d.Definition.Disks {
-			roles[i] = disk.Role
-			if disk.Boot {
-				roles[i] = hypervisor.DiskRoot
-			}
-		}
-		first := []hypervisor.DiskRole{hypervisor.DiskRoot}
-		if in.State == spec.Rescued {
-			first = []hypervisor.DiskRole{hypervisor.DiskRescue, hypervisor.DiskRoot}
-		}
-		if got := fmt.Sprint(roles); !strings.HasPrefix(got, strings.TrimSuffix(fmt.Sprint(first), "]")) {
-			l.t.Errorf("%s is wanted %s and has the disks %s", in.Address, in.State, got)
-		}
+		t.Logf("seed %d\n%s\n%s", seed, strings.Join(f.faults, "\n"), f.dump())
 	}
 }
 
@@ -103,33 +77,33 @@ func TestHostDiesWhileRescuing(t *testing.T) {
 }
 
 func dieWhileRescuing(t *testing.T, at string, shared bool) {
-	l := newLab(t, 2, shared)
-	l.killHostAt(state.Rescue, at)
-	l.startController()
-	defer l.kill()
-	l.wantInstances(2)
-	l.apply()
-	l.rescue()
-	l.approve()
-	l.fenceFirstHost()
-	if on := l.runningByHost(); shared && on["kvm2"] != 2 {
-		t.Errorf("guests run on %v\n%s", on, l.dump())
+	f := newFleet(t, 2, shared)
+	f.killHostAt(state.Rescue, at)
+	f.startController()
+	defer f.kill()
+	f.wantInstances(2)
+	f.apply()
+	f.rescue()
+	f.approve()
+	f.fenceFirstHost()
+	if on := f.runningByHost(); shared && on["kvm2"] != 2 {
+		t.Errorf("guests run on %v\n%s", on, f.dump())
 	}
-	l.world.SetCondition("kvm1", sim.Up)
-	l.setMode(1, spec.ModeActive)
-	l.apply()
-	if err := l.c.Housekeeping(t.Context()); err != nil { // which removes the definition that the host kept
+	f.world.SetCondition("kvm1", sim.Up)
+	f.setMode(1, spec.ModeActive)
+	f.apply()
+	if err := f.c.Housekeeping(t.Context()); err != nil { // which removes the definition that the host kept
 		t.Fatal(err)
 	}
-	l.apply()
-	l.checkPlanEmpty()
-	l.checkBootDisks()
-	l.setPower(spec.Running)
-	l.apply()
-	l.passDays(2)
-	l.checkPlanEmpty()
-	l.checkBootDisks()
-	if trash := l.rec.State().Trash.Len(); trash != 0 || l.runningTotal() != 2 {
-		t.Errorf("%d in the trash, %d guests\n%s", trash, l.runningTotal(), l.dump())
+	f.apply()
+	f.checkPlanEmpty()
+	f.checkBootDisks()
+	f.setPower(spec.Running)
+	f.apply()
+	f.passDays(2)
+	f.checkPlanEmpty()
+	f.checkBootDisks()
+	if trash := f.rec.State().Trash.Len(); trash != 0 || f.runningTotal() != 2 {
+		t.Errorf("%d in the trash, %d guests\n%s", trash, f.runningTotal(), f.dump())
 	}
 }

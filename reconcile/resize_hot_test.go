@@ -18,37 +18,37 @@ func TestFailedPlugCounts(t *testing.T) {
 	}{{"GrowDomain", 1024}, {"ResizeDisk", 4096}} {
 		t.Run(c.fails, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, true)
-				l.startController()
-				defer l.kill()
-				l.allowHotResize()
-				l.wantInstances(1)
-				l.apply()
+				f := newFleet(t, 1, true)
+				f.startController()
+				defer f.kill()
+				f.allowHotResize()
+				f.wantInstances(1)
+				f.apply()
 				counts := func(when string, want int64) {
 					t.Helper()
-					in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-					h, _ := l.rec.State().Hosts.Get("host.kvm1")
+					in, _ := f.rec.State().Instances.Get("instance.vm[0]")
+					h, _ := f.rec.State().Hosts.Get("host.kvm1")
 					if in.Size.MemoryMiB != want || h.Used.MemoryMiB != want || in.Nominal().MemoryMiB != 1024 {
 						t.Errorf("%s it counts with %+v, %+v of it spare, and its host with %+v; want %d MiB",
 							when, in.Size, in.Spare, h.Used, want)
 					}
 				}
-				l.grow()
-				l.spec.Flavors[1].Swap = 0
-				l.world.Inject(sim.Fault{Kind: sim.Fail, Method: c.fails, Times: 1})
-				ids := l.approve()
-				_ = l.c.AwaitOperations(t.Context(), ids)
-				if op, _ := l.rec.State().Operations.Get(ids[0]); op.Kind != state.Hot || op.Phase != state.Failed {
+				f.grow()
+				f.spec.Flavors[1].Swap = 0
+				f.world.Inject(sim.Fault{Kind: sim.Fail, Method: c.fails, Times: 1})
+				ids := f.approve()
+				_ = f.c.AwaitOperations(t.Context(), ids)
+				if op, _ := f.rec.State().Operations.Get(ids[0]); op.Kind != state.Hot || op.Phase != state.Failed {
 					t.Fatalf("the resize is %s %s: %s", op.Kind, op.Phase, op.Error)
 				}
 				counts("after the failure", c.has)
-				l.spec.Instances[0].Flavor = "flavor.small"
-				l.setPower(spec.Stopped)
-				l.apply()
+				f.spec.Instances[0].Flavor = "flavor.small"
+				f.setPower(spec.Stopped)
+				f.apply()
 				counts("when it is off", 1024)
-				l.setPower(spec.Running)
-				l.apply()
-				l.checkPlanEmpty()
+				f.setPower(spec.Running)
+				f.apply()
+				f.checkPlanEmpty()
 			})
 		})
 	}

@@ -15,11 +15,11 @@ import (
 )
 
 func TestGuestThatIsStartedDuringAResizeHasTheRecordedSize(t *testing.T) {
-	for name, edit := range map[string]func(*lab){
-		"vCPUs":      func(l *lab) { l.spec.Flavors[0].VCPUs++ },
-		"memory":     func(l *lab) { l.spec.Flavors[0].RAM /= 2 },
-		"added disk": func(l *lab) { l.spec.Flavors[0].Swap = 1024 },
-		"revertible": (*lab).growRevertibly,
+	for name, edit := range map[string]func(*fleet){
+		"vCPUs":      func(f *fleet) { f.spec.Flavors[0].VCPUs++ },
+		"memory":     func(f *fleet) { f.spec.Flavors[0].RAM /= 2 },
+		"added disk": func(f *fleet) { f.spec.Flavors[0].Swap = 1024 },
+		"revertible": (*fleet).growRevertibly,
 	} {
 		for _, c := range []startInResize{
 			{spec.Running, "grow", false}, {spec.Running, "define", false}, {spec.Running, "start", false},
@@ -27,7 +27,7 @@ func TestGuestThatIsStartedDuringAResizeHasTheRecordedSize(t *testing.T) {
 			{spec.Running, "undo start", true}, {spec.Running, "undo define", true}, {spec.Running, "undo grow", true},
 		} {
 			t.Run(fmt.Sprintf("%s/%s/%s", name, c.power, c.before), func(t *testing.T) {
-				inLab(t, func(_ *testing.T, l *lab) { c.run(l, edit) })
+				inFleet(t, func(_ *testing.T, f *fleet) { c.run(f, edit) })
 			})
 		}
 	}
@@ -40,51 +40,51 @@ type startInResize struct {
 	startFails bool
 }
 
-func (c startInResize) run(l *lab, edit func(*lab)) {
-	in, _ := l.stoppedGuest()
-	l.setPower(c.power)
-	l.apply()
-	l.kill()
+func (c startInResize) run(f *fleet, edit func(*fleet)) {
+	in, _ := f.stoppedGuest()
+	f.setPower(c.power)
+	f.apply()
+	f.kill()
 	written := make(chan sim.Data, 1)
-	l.startWithHook(c.before, operation.Before, func() { written <- l.workByHand("kvm1", in.UUID, 8) })
-	if edit(l); c.startFails {
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 1})
+	f.startWithHook(c.before, operation.Before, func() { written <- f.workByHand("kvm1", in.UUID, 8) })
+	if edit(f); c.startFails {
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 1})
 	}
-	l.approve()
+	f.approve()
 	time.Sleep(time.Hour)
 	if len(written) == 0 {
-		l.t.Fatalf("there was no step %q\n%s", c.before, l.dump())
+		f.t.Fatalf("there was no step %q\n%s", c.before, f.dump())
 	}
 	want := <-written
-	l.checkGuestSees(in.Address, want)
-	l.checkRunsWithRecordedSize()
+	f.checkGuestSees(in.Address, want)
+	f.checkRunsWithRecordedSize()
 
-	l.setPower(spec.Running)
-	l.apply()
-	l.checkGuestSees(in.Address, want)
-	l.checkRunsWithRecordedSize()
-	l.checkPlanEmpty()
-	l.checkInvariants()
+	f.setPower(spec.Running)
+	f.apply()
+	f.checkGuestSees(in.Address, want)
+	f.checkRunsWithRecordedSize()
+	f.checkPlanEmpty()
+	f.checkInvariants()
 }
 
 func TestResumedResizeAcceptsAGuestThatWasStartedWithTheNewSize(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		in, _ := l.stoppedGuest()
-		l.grow()
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: 10 * time.Second, Times: 1})
-		l.approve()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, _ := f.stoppedGuest()
+		f.grow()
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: 10 * time.Second, Times: 1})
+		f.approve()
 		time.Sleep(5 * time.Second)
-		l.kill()
+		f.kill()
 		time.Sleep(time.Minute)
-		want := l.workByHand("kvm1", in.UUID, 8)
-		if l.rec.State().OpenOperations() == 0 {
+		want := f.workByHand("kvm1", in.UUID, 8)
+		if f.rec.State().OpenOperations() == 0 {
 			t.Fatal("the resize was not interrupted")
 		}
-		l.resumeWork()
-		l.checkGuestSees(in.Address, want)
-		l.checkRunsWithRecordedSize()
-		if got := l.only().Flavor; got != "flavor.large" {
-			t.Errorf("it has %s\n%s", got, l.dump())
+		f.resumeWork()
+		f.checkGuestSees(in.Address, want)
+		f.checkRunsWithRecordedSize()
+		if got := f.only().Flavor; got != "flavor.large" {
+			t.Errorf("it has %s\n%s", got, f.dump())
 		}
 	})
 }
@@ -92,17 +92,17 @@ func TestResumedResizeAcceptsAGuestThatWasStartedWithTheNewSize(t *testing.T) {
 func TestResumedResizeDoesNotStopAGuestThatWasStartedByHand(t *testing.T) {
 	for _, before := range []string{"shutdown", "copy", "kept", "grow", "define", "start", "verify"} {
 		t.Run(before, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				in, _ := l.stoppedGuest()
-				l.growRevertibly()
-				l.interruptBefore(before)
-				want := l.workByHand("kvm1", in.UUID, 8)
+			inFleet(t, func(t *testing.T, f *fleet) {
+				in, _ := f.stoppedGuest()
+				f.growRevertibly()
+				f.interruptBefore(before)
+				want := f.workByHand("kvm1", in.UUID, 8)
 				for _, method := range []string{"ShutdownDomain", "DestroyDomain"} { // Either would park the resize.
-					l.world.Inject(sim.Fault{Kind: sim.Drop, Method: method})
+					f.world.Inject(sim.Fault{Kind: sim.Drop, Method: method})
 				}
-				l.resumeWork()
-				l.checkGuestSees(in.Address, want)
-				l.checkRunsWithRecordedSize()
+				f.resumeWork()
+				f.checkGuestSees(in.Address, want)
+				f.checkRunsWithRecordedSize()
 			})
 		})
 	}
@@ -110,23 +110,23 @@ func TestResumedResizeDoesNotStopAGuestThatWasStartedByHand(t *testing.T) {
 
 // The undo would take an added disk away from under the saved memory.
 func TestResumedResizeOfAGuestThatWasSuspendedSince(t *testing.T) {
-	for name, interrupt := range map[string]func(*lab){
-		"old size": func(l *lab) { l.interruptBefore("define") },
-		"new size": func(l *lab) { l.interruptDefinition() },
+	for name, interrupt := range map[string]func(*fleet){
+		"old size": func(f *fleet) { f.interruptBefore("define") },
+		"new size": func(f *fleet) { f.interruptDefinition() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				in, _ := l.stoppedGuest()
-				l.grow()
-				interrupt(l)
-				l.workByHand("kvm1", in.UUID, 8)
-				l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
-				l.resumeWork()
-				l.workByHand("kvm1", in.UUID, 9)
+			inFleet(t, func(t *testing.T, f *fleet) {
+				in, _ := f.stoppedGuest()
+				f.grow()
+				interrupt(f)
+				f.workByHand("kvm1", in.UUID, 8)
+				f.must(f.openHost(1).SaveDomain(t.Context(), in.UUID))
+				f.resumeWork()
+				f.workByHand("kvm1", in.UUID, 9)
 				if name == "new size" {
-					l.checkRunsWithRecordedSize()
-				} else if got := l.only().Flavor; got != in.Flavor {
-					t.Errorf("it has %s\n%s", got, l.dump())
+					f.checkRunsWithRecordedSize()
+				} else if got := f.only().Flavor; got != in.Flavor {
+					t.Errorf("it has %s\n%s", got, f.dump())
 				}
 			})
 		})
@@ -134,21 +134,21 @@ func TestResumedResizeOfAGuestThatWasSuspendedSince(t *testing.T) {
 }
 
 func TestResumedResizeKeepsTheAddedDiskOfAGuestThatStaysSuspended(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		in, _ := l.stoppedGuest()
-		l.spec.Flavors[0].Swap = 1024
-		l.interruptDefinition()
-		l.workByHand("kvm1", in.UUID, 8)
-		l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
-		if l.resumeWork(); l.only().Phase != state.Frozen {
-			t.Fatal(l.dump())
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, _ := f.stoppedGuest()
+		f.spec.Flavors[0].Swap = 1024
+		f.interruptDefinition()
+		f.workByHand("kvm1", in.UUID, 8)
+		f.must(f.openHost(1).SaveDomain(t.Context(), in.UUID))
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+		if f.resumeWork(); f.only().Phase != state.Frozen {
+			t.Fatal(f.dump())
 		}
-		l.world.ClearFaults("")
-		l.workByHand("kvm1", in.UUID, 9)
+		f.world.ClearFaults("")
+		f.workByHand("kvm1", in.UUID, 9)
 		time.Sleep(time.Hour)
-		if l.checkRunsWithRecordedSize(); len(l.only().Disks) <= len(in.Disks) || l.only().Phase != state.Active {
-			t.Error(l.dump())
+		if f.checkRunsWithRecordedSize(); len(f.only().Disks) <= len(in.Disks) || f.only().Phase != state.Active {
+			t.Error(f.dump())
 		}
 	})
 }
@@ -157,36 +157,36 @@ func TestResumedResizeKeepsTheAddedDiskOfAGuestThatStaysSuspended(t *testing.T) 
 func TestUndoneResizeOfAGuestThatWasSuspendedWithTheNewSize(t *testing.T) {
 	for _, c := range []struct{ addsDisk, refuses bool }{{false, false}, {true, false}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				in, _ := l.stoppedGuest()
-				l.setPower(spec.Running)
-				l.spec.Instances[0].Update = &spec.Update{MaxParallel: 1, MinHealthyTime: time.Minute}
-				l.apply()
-				l.kill()
-				l.startWithHook("healthy", operation.Before, func() {
-					l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
+			inFleet(t, func(t *testing.T, f *fleet) {
+				in, _ := f.stoppedGuest()
+				f.setPower(spec.Running)
+				f.spec.Instances[0].Update = &spec.Update{MaxParallel: 1, MinHealthyTime: time.Minute}
+				f.apply()
+				f.kill()
+				f.startWithHook("healthy", operation.Before, func() {
+					f.must(f.openHost(1).SaveDomain(t.Context(), in.UUID))
 					if c.refuses {
-						l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+						f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
 					}
 				})
-				l.spec.Flavors[0].VCPUs++
+				f.spec.Flavors[0].VCPUs++
 				if c.addsDisk {
-					l.spec.Flavors[0].Swap = 1024
+					f.spec.Flavors[0].Swap = 1024
 				}
-				l.approve()
+				f.approve()
 				time.Sleep(time.Hour)
 				if c.refuses {
-					if l.only().Phase != state.Frozen {
-						t.Fatal(l.dump())
+					if f.only().Phase != state.Frozen {
+						t.Fatal(f.dump())
 					}
-					l.world.ClearFaults("")
-					l.workByHand("kvm1", in.UUID, 9)
+					f.world.ClearFaults("")
+					f.workByHand("kvm1", in.UUID, 9)
 					time.Sleep(time.Hour)
 				}
-				if l.checkRunsWithRecordedSize(); l.only().Size != in.Size || l.rec.State().OpenOperations() > 0 {
-					t.Error(l.dump())
+				if f.checkRunsWithRecordedSize(); f.only().Size != in.Size || f.rec.State().OpenOperations() > 0 {
+					t.Error(f.dump())
 				}
-				for _, op := range l.rec.State().Operations.All() {
+				for _, op := range f.rec.State().Operations.All() {
 					if strings.Contains(op.Error, "undoing") {
 						t.Errorf("the finished undo still says what held it up: %s", op.Error)
 					}
@@ -198,48 +198,48 @@ func TestUndoneResizeOfAGuestThatWasSuspendedWithTheNewSize(t *testing.T) {
 
 // A later leader would otherwise resume it, to see which size it has.
 func TestResizeOfAGuestThatWasSuspendedSinceThePlanFailsAtOnce(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		in, _ := l.stoppedGuest()
-		l.grow()
-		l.interruptBefore("was-on")
-		l.workByHand("kvm1", in.UUID, 8)
-		l.must(l.openHost(1).SaveDomain(t.Context(), in.UUID))
-		if l.resumeWork(); l.runningTotal() > 0 || l.only().Size != in.Size || l.rec.State().OpenOperations() > 0 {
-			t.Error(l.dump())
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, _ := f.stoppedGuest()
+		f.grow()
+		f.interruptBefore("was-on")
+		f.workByHand("kvm1", in.UUID, 8)
+		f.must(f.openHost(1).SaveDomain(t.Context(), in.UUID))
+		if f.resumeWork(); f.runningTotal() > 0 || f.only().Size != in.Size || f.rec.State().OpenOperations() > 0 {
+			t.Error(f.dump())
 		}
 	})
 }
 
 // applyWithRestarts applies the plan while somebody starts the guest anew before each of the steps.
-func (l *lab) applyWithRestarts(steps ...string) {
-	l.kill()
-	uuid := l.only().UUID
-	l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
+func (f *fleet) applyWithRestarts(steps ...string) {
+	f.kill()
+	uuid := f.only().UUID
+	f.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 		if when == operation.Before && slices.Contains(steps, step) {
-			_ = l.openHost(1).DestroyDomain(l.t.Context(), uuid)
-			l.workByHand("kvm1", uuid, 8)
+			_ = f.openHost(1).DestroyDomain(f.t.Context(), uuid)
+			f.workByHand("kvm1", uuid, 8)
 		}
 	}
-	l.startController()
-	l.approve()
+	f.startController()
+	f.approve()
 	time.Sleep(time.Hour)
 }
 
 func TestUndoneResizeRestartsAGuestThatWasStartedByHand(t *testing.T) {
-	inLab(t, func(_ *testing.T, l *lab) {
-		l.stoppedGuest()
-		l.grow()
-		l.applyWithRestarts("define", "undo define")
-		l.checkRunsWithRecordedSize()
+	inFleet(t, func(_ *testing.T, f *fleet) {
+		f.stoppedGuest()
+		f.grow()
+		f.applyWithRestarts("define", "undo define")
+		f.checkRunsWithRecordedSize()
 	})
 }
 
 func TestResizeOfDisksAloneAcceptsAGuestThatWasStartedOnThem(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.stoppedGuest()
-		l.spec.Flavors[0].Disk *= 2
-		l.applyWithRestarts("define")
-		for _, op := range l.rec.State().Operations.All() {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.stoppedGuest()
+		f.spec.Flavors[0].Disk *= 2
+		f.applyWithRestarts("define")
+		for _, op := range f.rec.State().Operations.All() {
 			if op.Phase != state.Done {
 				t.Errorf("%s is %s: %s", op.Action, op.Phase, op.Error)
 			}
@@ -250,34 +250,34 @@ func TestResizeOfDisksAloneAcceptsAGuestThatWasStartedOnThem(t *testing.T) {
 func TestStoppedGuestThatIsStartedOnItsOldDisksKeepsThem(t *testing.T) {
 	rebuild := plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm[0]"}
 	revert := ask(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm[0]"})
-	for name, request := range map[string]func(*lab){
+	for name, request := range map[string]func(*fleet){
 		"rebuild":          ask(rebuild),
-		"revert a rebuild": func(l *lab) { l.do(rebuild); revert(l) },
-		"revert a resize":  func(l *lab) { l.growRevertibly(); l.apply(); revert(l) },
+		"revert a rebuild": func(f *fleet) { f.do(rebuild); revert(f) },
+		"revert a resize":  func(f *fleet) { f.growRevertibly(); f.apply(); revert(f) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				l.stoppedGuest()
-				request(l)
-				root := l.only().Disks[0].Path
-				l.applyWithRestarts("define")
-				l.checkRunsWithRecordedSize()
-				if l.only().Disks[0].Path != root || l.rec.State().OpenOperations() > 0 {
-					t.Errorf("it is not settled on %s\n%s", root, l.dump())
+			inFleet(t, func(t *testing.T, f *fleet) {
+				f.stoppedGuest()
+				request(f)
+				root := f.only().Disks[0].Path
+				f.applyWithRestarts("define")
+				f.checkRunsWithRecordedSize()
+				if f.only().Disks[0].Path != root || f.rec.State().OpenOperations() > 0 {
+					t.Errorf("it is not settled on %s\n%s", root, f.dump())
 				}
-				l.checkInvariants()
+				f.checkInvariants()
 			})
 		})
 	}
 }
 
-func (l *lab) checkRunsWithRecordedSize() {
-	l.t.Helper()
-	in := l.only()
-	d, err := l.openHost(1).GetDomain(l.t.Context(), in.UUID)
-	l.must(err)
+func (f *fleet) checkRunsWithRecordedSize() {
+	f.t.Helper()
+	in := f.only()
+	d, err := f.openHost(1).GetDomain(f.t.Context(), in.UUID)
+	f.must(err)
 	if size := in.Nominal(); !d.Power.Active() || d.Next != nil || d.VCPUs != size.VCPUs ||
 		d.MemoryMiB != size.MemoryMiB || len(d.Disks) != len(in.Disks) || !in.HasDisks(d.Disks) {
-		l.t.Fatalf("it is %s with %+v; the record has %+v", d.Power, d.Hardware(), size)
+		f.t.Fatalf("it is %s with %+v; the record has %+v", d.Power, d.Hardware(), size)
 	}
 }

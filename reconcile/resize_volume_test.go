@@ -10,18 +10,18 @@ import (
 // TestResizeWithAVolumeElsewhere: an instance with a local disk and a volume in a shared pool gets another size.
 func TestResizeWithAVolumeElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.spec.Pools = append(l.spec.Pools,
+		f := newFleet(t, 2, false)
+		f.spec.Pools = append(f.spec.Pools,
 			spec.Pool{Address: "pool.common", Name: "common", Type: spec.PoolDir, Path: "/srv/common", Shared: true})
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.volumes(1024, 0)
-		l.spec.Volumes[0].Pool = "pool.common"
-		l.apply()
-		l.grow()
-		l.apply()
-		l.checkConverged()
-		l.checkVolumes()
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.volumes(1024, 0)
+		f.spec.Volumes[0].Pool = "pool.common"
+		f.apply()
+		f.grow()
+		f.apply()
+		f.checkConverged()
+		f.checkVolumes()
 	})
 }

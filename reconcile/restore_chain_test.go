@@ -12,37 +12,37 @@ import (
 )
 
 func TestChainThatAHostRefusesToMergeIsStreamed(t *testing.T) {
-	withRules(t, spec.Backup{Keep: 1, Pool: "pool.vms"}, func(l *lab) {
+	withRules(t, spec.Backup{Keep: 1, Pool: "pool.vms"}, func(f *fleet) {
 		for n := range uint32(8) {
-			l.writeAll(1 + n%2)
-			l.backUpNow()
+			f.writeAll(1 + n%2)
+			f.backUpNow()
 		}
-		want := l.writeAll(3)
-		l.backUpNow()
-		if kinds := l.kindsOfBackups(); strings.Count(kinds, "i") < 8 {
-			l.t.Errorf("the backups are %s", kinds)
+		want := f.writeAll(3)
+		f.backUpNow()
+		if kinds := f.kindsOfBackups(); strings.Count(kinds, "i") < 8 {
+			f.t.Errorf("the backups are %s", kinds)
 		}
-		l.writeAll(4)
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume", Err: hypervisor.ErrRefused})
-		l.do(restoreLatest)
-		if op := l.lastOperation(state.Rebuild); op.Phase != state.Done {
-			l.t.Errorf("the restore is %s: %s", op.Phase, op.Error)
+		f.writeAll(4)
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume", Err: hypervisor.ErrRefused})
+		f.do(restoreLatest)
+		if op := f.lastOperation(state.Rebuild); op.Phase != state.Done {
+			f.t.Errorf("the restore is %s: %s", op.Phase, op.Error)
 		}
-		l.checkSees("after the restore", want)
+		f.checkSees("after the restore", want)
 	})
 }
 
 func TestVeryLongChainIsStreamed(t *testing.T) {
 	tier.Of(t, tier.CI)
-	withRules(t, spec.Backup{Keep: 1, Pool: "pool.vms"}, func(l *lab) {
+	withRules(t, spec.Backup{Keep: 1, Pool: "pool.vms"}, func(f *fleet) {
 		var want []sim.Data
 		for n := range uint32(101) {
-			want = l.writeAll(1 + n)
-			l.backUpNow()
+			want = f.writeAll(1 + n)
+			f.backUpNow()
 		}
-		l.writeAll(200)
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume", Err: hypervisor.ErrNoSpace}) // has no fallback
-		l.do(restoreLatest)
-		l.checkSees("after the restore", want)
+		f.writeAll(200)
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume", Err: hypervisor.ErrNoSpace}) // has no fallback
+		f.do(restoreLatest)
+		f.checkSees("after the restore", want)
 	})
 }

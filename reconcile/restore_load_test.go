@@ -13,26 +13,26 @@ import (
 )
 
 // restoreChain backs the guest up twice, and restores it after prepare.
-func (l *poolLab) restoreChain(prepare func()) {
-	l.keepBackups()
-	l.settle("a backup", backUp)
-	saved := slices.Clone(l.data)
-	l.settle("another", backUp)
-	l.data = saved
+func (f *poolFleet) restoreChain(prepare func()) {
+	f.keepBackups()
+	f.settle("a backup", backUp)
+	saved := slices.Clone(f.data)
+	f.settle("another", backUp)
+	f.data = saved
 	prepare()
-	l.settle("a restore", restoreLatest)
+	f.settle("a restore", restoreLatest)
 }
 
 func TestRestoreNeedsNoRoomOnTheHost(t *testing.T) {
 	for _, kind := range []string{"rbd", "lvm"} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newPoolLab(t, "none", []string{kind})
-			l.startController()
-			defer l.kill()
-			l.settle("create")
-			l.restoreChain(func() {
-				l.world.SetPoolFull("kvm1", state.DefaultPool, true)
-				l.world.Inject(sim.Fault{Kind: sim.Lose, Method: "LoadCopies", Times: 1})
+			f := newPoolFleet(t, "none", []string{kind})
+			f.startController()
+			defer f.kill()
+			f.settle("create")
+			f.restoreChain(func() {
+				f.world.SetPoolFull("kvm1", state.DefaultPool, true)
+				f.world.Inject(sim.Fault{Kind: sim.Lose, Method: "LoadCopies", Times: 1})
 			})
 		})
 	}
@@ -40,12 +40,12 @@ func TestRestoreNeedsNoRoomOnTheHost(t *testing.T) {
 
 func TestRestoreMergesFilesWithoutAccessToQEMU(t *testing.T) {
 	for _, kind := range []string{"own", "lvm"} {
-		onPools(t, func(l *poolLab) {
-			l.restoreChain(func() {
-				l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnsupported, Method: "LoadCopies"})
+		onPools(t, func(f *poolFleet) {
+			f.restoreChain(func() {
+				f.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrUnsupported, Method: "LoadCopies"})
 				for _, method := range []string{"UploadVolume", "CopyVolume"} {
-					if l.trouble == "lost" {
-						l.world.Inject(sim.Fault{Kind: sim.Lose, Method: method, Times: 1})
+					if f.trouble == "lost" {
+						f.world.Inject(sim.Fault{Kind: sim.Lose, Method: method, Times: 1})
 					}
 				}
 			})
@@ -54,14 +54,14 @@ func TestRestoreMergesFilesWithoutAccessToQEMU(t *testing.T) {
 }
 
 func TestRestoreIntoAFullPoolNamesTheWayOut(t *testing.T) {
-	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(l *lab) {
-		l.backUpNow()
-		l.world.SetPoolFull("kvm1", "", true)
-		l.do(restoreLatest)
-		if op := l.lastOperation(state.Rebuild); op.Phase != state.Failed || !strings.Contains(op.Error, "free some room") {
-			l.t.Errorf("it is %s: %s", op.Phase, op.Error)
+	withRules(t, spec.Backup{Keep: 1, Folder: "daily"}, func(f *fleet) {
+		f.backUpNow()
+		f.world.SetPoolFull("kvm1", "", true)
+		f.do(restoreLatest)
+		if op := f.lastOperation(state.Rebuild); op.Phase != state.Failed || !strings.Contains(op.Error, "free some room") {
+			f.t.Errorf("it is %s: %s", op.Phase, op.Error)
 		}
-		l.world.SetPoolFull("kvm1", "", false)
-		l.checkInvariants()
+		f.world.SetPoolFull("kvm1", "", false)
+		f.checkInvariants()
 	})
 }

@@ -6,9 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -25,96 +23,68 @@ type lostSite struct {
 }
 
 // guestOfSite is a guest with UEFI, a TPM and a volume.
-func guestOfSite(l *lab) {
-	windows(l)
-	l.volumes(1024, 0)
+func guestOfSite(f *fleet) {
+	windows(f)
+	f.volumes(1024, 0)
 }
 
-// loseSite runs a guest in another fleet, and leaves only its backups, which l has scanned.
-func (l *lab) loseSite() lostSite {
-	old := newLab(l.t, 1, false)
-	old.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
-	_, err := old.rec.Propose(l.t.Context(), state.Command{Bootstrap: &state.Bootstrap{ // The matrix needs fixed UUIDs.
-		ClusterID: "22222222-2222-4222-8222-222222222222", Fleet: "default", Mode: state.Sim, Level: state.Level,
-	}})
-	l.must(err)
-	old.startController()
-	defer old.kill()
-	guestOfSite(old)
-	old.keepBackups()
-	old.do(backUp)
-	lost := lostSite{data: old.writeAll(1)}
-	old.do(backUp)
-	lost.guest, lost.tpms, lost.variables = old.only(), old.tpms(), old.firmware()
-	l.apply()
-	copyBackups(old, l, "daily")
-	l.do(scanOf("daily"))
-	return lost
-}
-
-// restoreSite makes each further approval restore that guest, as repeating the command does.
-func (l *lab) restoreSite() {
-	guestOfSite(l)
-	l.restoreAll = &plan.RestoreAll{From: "daily"}
-}
-
-func (l *lab) checkIsBack(lost lostSite) {
-	l.t.Helper()
-	l.checkConverged()
-	l.checkSees("after the restore", lost.data)
-	now, was := l.only(), lost.guest
+func (f *fleet) checkIsBack(lost lostSite) {
+	f.t.Helper()
+	f.checkConverged()
+	f.checkSees("after the restore", lost.data)
+	now, was := f.only(), lost.guest
 	if now.UUID != was.UUID || !slices.Equal(now.NICs, was.NICs) ||
 		!maps.Equal(hypervisor.PCIAddresses(now.PCI).OfNICs(), hypervisor.PCIAddresses(was.PCI).OfNICs()) ||
 		now.AttachedVolumes()[0].Volume.UUID != was.AttachedVolumes()[0].Volume.UUID {
-		l.t.Errorf("it is %+v, and was %+v", now, was)
+		f.t.Errorf("it is %+v, and was %+v", now, was)
 	}
 	if len(lost.tpms) == 0 || len(lost.variables) == 0 {
-		l.t.Error("the original had no firmware state")
+		f.t.Error("the original had no firmware state")
 	}
-	l.checkTPMsKept(lost.tpms)
-	l.checkFirmwareKept(lost.variables)
+	f.checkTPMsKept(lost.tpms)
+	f.checkFirmwareKept(lost.variables)
 }
 
 func TestSiteComesBackAfterAKillAtEachStep(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.CI)
 	var lost lostSite
-	s := scenario{"site", false, func(l *lab) { lost = l.loseSite() }, (*lab).restoreSite, 1}
-	killAtEach(t, s, func(l *lab) { l.checkIsBack(lost) })
+	s := scenario{"site", false, func(f *fleet) { lost = f.loseSite() }, (*fleet).restoreSite, 1}
+	killAtEach(t, s, func(f *fleet) { f.checkIsBack(lost) })
 }
 
 func TestSiteComesBackWithoutItsImage(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		lost := l.loseSite()
-		l.restoreSite()
-		l.apply()
-		l.checkIsBack(lost)
-		if files := fmt.Sprint(l.world.Truth()); strings.Contains(files, debianFile) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		lost := f.loseSite()
+		f.restoreSite()
+		f.apply()
+		f.checkIsBack(lost)
+		if files := fmt.Sprint(f.world.Truth()); strings.Contains(files, debianFile) {
 			t.Errorf("a host has got the image: %s", files)
 		}
 	})
 }
 
 func TestSiteIsNotRestoredBesideTheOriginal(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		lost := l.loseSite()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		lost := f.loseSite()
 		original := stranger(1)
 		original.UUID, original.Disks = lost.guest.UUID, nil
-		l.must(l.world.OpenDirect("kvm2").DefineDomain(t.Context(), original))
-		l.restoreSite()
-		l.apply()
-		p, _, err := l.c.Plan(t.Context(), nil, plan.Options{RestoreAll: l.restoreAll})
-		if l.must(err); l.only() != nil || !strings.Contains(fmt.Sprint(p.Errors), "kvm2 has the original") {
-			t.Errorf("the guest is %+v, and the errors are %v", l.only(), p.Errors)
+		f.must(f.world.OpenDirect("kvm2").DefineDomain(t.Context(), original))
+		f.restoreSite()
+		f.apply()
+		p, _, err := f.c.Plan(t.Context(), nil, plan.Options{RestoreAll: f.restoreAll})
+		if f.must(err); f.only() != nil || !strings.Contains(fmt.Sprint(p.Errors), "kvm2 has the original") {
+			t.Errorf("the guest is %+v, and the errors are %v", f.only(), p.Errors)
 		}
 	})
 }
 
 func TestNoServerMakesALostGuestBlank(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.loseSite()
-		guestOfSite(l)
-		p, _, err := l.c.Plan(t.Context(), new(l.copySpec()), plan.Options{Unasked: true})
-		if l.must(err); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), "still to be restored") {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.loseSite()
+		guestOfSite(f)
+		p, _, err := f.c.Plan(t.Context(), new(f.copySpec()), plan.Options{Unasked: true})
+		if f.must(err); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Errors), "still to be restored") {
 			t.Errorf("the operations are %+v, and the errors %v", p.Operations, p.Errors)
 		}
 	})

@@ -21,55 +21,55 @@ import (
 
 // A domain that is gone from the destination may be on a third host, also when the source is dead.
 func TestVanishedGuestIsNotStartedBesideAFencedSource(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		in, _ := l.interruptColdMigration(spec.Running, "clean")
-		l.removeAtBothEnds(in)
-		l.world.SetCondition("kvm1", sim.Down)
-		l.resumeWork()
-		l.must(l.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, _ := f.interruptColdMigration(spec.Running, "clean")
+		f.removeAtBothEnds(in)
+		f.world.SetCondition("kvm1", sim.Down)
+		f.resumeWork()
+		f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
 		time.Sleep(time.Hour)
-		if !l.lastOperation(state.Migrate).Phase.Final() || l.runningTotal() > 0 {
-			t.Errorf("the migration is open, or has started the guest\n%s", l.dump())
+		if !f.lastOperation(state.Migrate).Phase.Final() || f.runningTotal() > 0 {
+			t.Errorf("the migration is open, or has started the guest\n%s", f.dump())
 		}
 	})
 }
 
 // An undo moves the unchanged copies of a fenced source to the trash. That source may be back after a crash.
 func TestGuestDoesNotMoveOntoACopyInTheTrash(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		in, want := l.interruptColdMigration(spec.Stopped, "define")
-		op := l.lastOperation(state.Migrate)
-		j, err := journal.Open(l.rec.State(), *op)
-		l.must(err)
-		f := j.Files()[slices.IndexFunc(j.Files(), func(f journal.File) bool { return f.Latest && f.HoldsData() })]
-		l.must(commit.One(t.Context(), l.rec, state.Command{TrashFile: &state.TrashFile{
-			Operation: op.ID, Epoch: op.Epoch, Host: op.To, Pool: f.Ref.RecordedPool(), Disk: f.Disk,
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, want := f.interruptColdMigration(spec.Stopped, "define")
+		op := f.lastOperation(state.Migrate)
+		j, err := journal.Open(f.rec.State(), *op)
+		f.must(err)
+		file := j.Files()[slices.IndexFunc(j.Files(), func(file journal.File) bool { return file.Latest && file.HoldsData() })]
+		f.must(commit.One(t.Context(), f.rec, state.Command{TrashFile: &state.TrashFile{
+			Operation: op.ID, Epoch: op.Epoch, Host: op.To, Pool: file.Ref.RecordedPool(), Disk: file.Disk,
 		}}))
-		l.resumeWork()
-		if now := l.only(); now.Host != op.To || now.Disks[f.Of].Path == f.Disk.Path {
-			t.Errorf("it is on %s with %s, and the trash has %v", now.Host, now.Disks[f.Of].Path, l.trashedFiles())
+		f.resumeWork()
+		if now := f.only(); now.Host != op.To || now.Disks[file.Of].Path == file.Disk.Path {
+			t.Errorf("it is on %s with %s, and the trash has %v", now.Host, now.Disks[file.Of].Path, f.trashedFiles())
 		}
-		l.checkGuestSees(in.Address, want)
+		f.checkGuestSees(in.Address, want)
 	})
 }
 
 func TestLateDeletionOfAnUndoMissesTheNewVolume(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.applyOnFirst()
-		l.kill()
-		l.startWithHook("undo make", operation.Before, func() { l.stop() })
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume", Times: 1})
-		l.volumes(1024, 0)
-		l.approve()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.applyOnFirst()
+		f.kill()
+		f.startWithHook("undo make", operation.Before, func() { f.stop() })
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "UploadVolume", Times: 1})
+		f.volumes(1024, 0)
+		f.approve()
 		time.Sleep(time.Minute)
-		l.kill()
-		doomed := l.lastOperation(state.CreateVolume).Volume
-		l.resumeWork()
-		l.apply()
-		_ = l.openHost(1).DeleteVolume(t.Context(), disk.HostPool(doomed.Pool), disk.NameOf(doomed.Path))
-		v, _ := l.rec.State().Volumes.Get(string(doomed.Address))
-		if _, err := l.world.ReadFile("kvm1", v.Path); err != nil {
+		f.kill()
+		doomed := f.lastOperation(state.CreateVolume).Volume
+		f.resumeWork()
+		f.apply()
+		_ = f.openHost(1).DeleteVolume(t.Context(), disk.HostPool(doomed.Pool), disk.NameOf(doomed.Path))
+		v, _ := f.rec.State().Volumes.Get(string(doomed.Address))
+		if _, err := f.world.ReadFile("kvm1", v.Path); err != nil {
 			t.Errorf("the volume's file: %v", err)
 		}
 	})
@@ -77,61 +77,61 @@ func TestLateDeletionOfAnUndoMissesTheNewVolume(t *testing.T) {
 
 func TestUndoCommitsThatAGuestHasLanded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+		f := newFleet(t, 2, false)
+		f.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 		time.Sleep(time.Minute)
-		l.kill()
-		op := l.lastOperation(state.Migrate)
-		l.must(commit.One(t.Context(), l.rec, state.Command{
+		f.kill()
+		op := f.lastOperation(state.Migrate)
+		f.must(commit.One(t.Context(), f.rec, state.Command{
 			Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: "it has failed"},
 		}))
 		time.Sleep(time.Hour)
-		l.resumeWork()
-		if op = l.lastOperation(state.Migrate); l.only().Host != op.To || !slices.Contains(op.Steps, "landed") {
-			t.Errorf("it is on %s after the steps %q", l.only().Host, op.Steps)
+		f.resumeWork()
+		if op = f.lastOperation(state.Migrate); f.only().Host != op.To || !slices.Contains(op.Steps, "landed") {
+			t.Errorf("it is on %s after the steps %q", f.only().Host, op.Steps)
 		}
 	})
 }
 
 func TestOneLostAnswerDoesNotLetACancellationUndoTooMuch(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.stoppedGuest()
-		l.kill()
-		l.startWithHook("astray", operation.Before, func() {
-			l.cancelOpen()
-			l.c.AbortOperation(l.lastOperation(state.Shelve).ID)
-			l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "GetDomain", Times: 1})
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.stoppedGuest()
+		f.kill()
+		f.startWithHook("astray", operation.Before, func() {
+			f.cancelOpen()
+			f.c.AbortOperation(f.lastOperation(state.Shelve).ID)
+			f.world.Inject(sim.Fault{Kind: sim.Drop, Method: "GetDomain", Times: 1})
 		})
-		l.setPower(spec.Shelved)
-		l.approve()
+		f.setPower(spec.Shelved)
+		f.approve()
 		time.Sleep(time.Hour)
-		if op := l.lastOperation(state.Shelve); op.Phase != state.Done {
+		if op := f.lastOperation(state.Shelve); op.Phase != state.Done {
 			t.Errorf("its domain is gone, and the shelve is %s: %s", op.Phase, op.Error)
 		}
 	})
 }
 
 func TestUndoKeepsTheCopyWhileItsOriginalCannotBeRead(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		in, want := l.interruptColdMigration(spec.Stopped, state.StepMoved)
-		d, err := l.openHost(2).GetDomain(t.Context(), in.UUID)
-		l.must(err)
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, want := f.interruptColdMigration(spec.Stopped, state.StepMoved)
+		d, err := f.openHost(2).GetDomain(t.Context(), in.UUID)
+		f.must(err)
 		broken := &hypervisor.PoolError{Fault: hypervisor.PoolBroken}
 		for _, method := range []string{"StatFiles", "GetVolume"} {
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: method, Err: broken})
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: method, Err: broken})
 		}
-		l.resumeWork()
-		if got, err := l.world.ReadFile("kvm2", d.Disks[0]); got != want {
+		f.resumeWork()
+		if got, err := f.world.ReadFile("kvm2", d.Disks[0]); got != want {
 			t.Errorf("the copy has %v (%v), want %v", got, err, want)
 		}
-		l.checkFrozen("novaplan resolve")
-		l.resolve(in.Address, "kvm2")
-		l.checkGuestSees(in.Address, want)
+		f.checkFrozen("novaplan resolve")
+		f.resolve(in.Address, "kvm2")
+		f.checkGuestSees(in.Address, want)
 	})
 }

@@ -14,17 +14,17 @@ import (
 
 func TestAwaitOperationsAfterTheLoopEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.wantInstances(1)
-		l.startController()
-		l.c.Halt()
-		ids := l.approve()
-		l.kill()
-		if err := l.c.AwaitOperations(t.Context(), ids); !errors.Is(err, reconcile.ErrNotLeader) {
+		f := newFleet(t, 1, true)
+		f.wantInstances(1)
+		f.startController()
+		f.c.Halt()
+		ids := f.approve()
+		f.kill()
+		if err := f.c.AwaitOperations(t.Context(), ids); !errors.Is(err, reconcile.ErrNotLeader) {
 			t.Errorf("after the loop was stopped: %v", err)
 		}
 
-		follower := reconcile.New(reconcile.ReadOnly{At: l.rec.State()}, l.world, reconcile.Options{})
+		follower := reconcile.New(reconcile.ReadOnly{At: f.rec.State()}, f.world, reconcile.Options{})
 		defer follower.Close()
 		go func() { _ = follower.Run(t.Context()) }()
 		if err := follower.AwaitOperations(t.Context(), ids); !errors.Is(err, reconcile.ErrNotLeader) {
@@ -35,25 +35,25 @@ func TestAwaitOperationsAfterTheLoopEnded(t *testing.T) {
 
 func TestParkedCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
+		f := newFleet(t, 1, true)
 		id := ""
-		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if id == "" && step == "start" && when == operation.Before {
 				id = op.ID
-				l.world.SetCondition("kvm1", sim.Hung)
+				f.world.SetCondition("kvm1", sim.Hung)
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		if l.c.ParkedCause(id) == nil {
-			t.Errorf("a parked operation has no cause\n%s", l.dump())
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		if f.c.ParkedCause(id) == nil {
+			t.Errorf("a parked operation has no cause\n%s", f.dump())
 		}
-		l.world.SetCondition("kvm1", sim.Up)
+		f.world.SetCondition("kvm1", sim.Up)
 		time.Sleep(time.Hour) // virtual
-		if err := l.c.ParkedCause(id); err != nil {
-			t.Errorf("the cause outlives its operation: %v\n%s", err, l.dump())
+		if err := f.c.ParkedCause(id); err != nil {
+			t.Errorf("the cause outlives its operation: %v\n%s", err, f.dump())
 		}
 	})
 }

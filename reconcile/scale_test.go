@@ -22,15 +22,15 @@ func TestManyHosts(t *testing.T) {
 		hosts = 20
 	}
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, hosts, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(10 * hosts)
-		l.apply()
-		if l.runningTotal() != 10*hosts {
-			t.Errorf("%d guests run", l.runningTotal())
+		f := newFleet(t, hosts, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(10 * hosts)
+		f.apply()
+		if f.runningTotal() != 10*hosts {
+			t.Errorf("%d guests run", f.runningTotal())
 		}
-		for _, op := range l.rec.State().Operations.All() {
+		for _, op := range f.rec.State().Operations.All() {
 			if op.Phase != state.Done {
 				t.Fatalf("%s %s is %s: %s", op.Action, op.Instance, op.Phase, op.Error)
 			}
@@ -42,16 +42,16 @@ func TestManyHosts(t *testing.T) {
 func TestLogEntriesOfADrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guests = 24
-		l := newLab(t, 2, true)
-		l.world = sim.New(sim.Options{MigrationSpeed: 1 << 30})
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2 * guests)
-		l.apply()
-		l.setMode(1, spec.ModeDrain)
-		before := l.rec.State().Index
-		l.apply()
-		if entries, moved := l.rec.State().Index-before, l.runningByHost()["kvm2"]-guests; moved != guests ||
+		f := newFleet(t, 2, true)
+		f.world = sim.New(sim.Options{MigrationSpeed: 1 << 30})
+		f.startController()
+		defer f.kill()
+		f.wantInstances(2 * guests)
+		f.apply()
+		f.setMode(1, spec.ModeDrain)
+		before := f.rec.State().Index
+		f.apply()
+		if entries, moved := f.rec.State().Index-before, f.runningByHost()["kvm2"]-guests; moved != guests ||
 			entries > 12*guests {
 			t.Errorf("%d entries for %d migrations", entries, moved)
 		}
@@ -74,17 +74,17 @@ func (r *buildCounter) Propose(ctx context.Context, c state.Command) (state.Resu
 func TestACreateLogsItsInstanceOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guests = 4
-		l := newLab(t, 2, true)
-		counter := &buildCounter{Record: l.rec}
-		l.record = counter
-		l.startController()
-		defer l.kill()
-		l.wantInstances(guests)
-		l.apply()
+		f := newFleet(t, 2, true)
+		counter := &buildCounter{Record: f.rec}
+		f.record = counter
+		f.startController()
+		defer f.kill()
+		f.wantInstances(guests)
+		f.apply()
 		if n := counter.builds.Load(); n != guests {
 			t.Errorf("%d instances were logged for %d creates", n, guests)
 		}
-		for _, in := range l.rec.State().Instances.All() {
+		for _, in := range f.rec.State().Instances.All() {
 			if in.Phase != state.Active || len(in.Disks) == 0 || in.Machine == "" || in.CreatedAt.IsZero() {
 				t.Errorf("the record is incomplete: %+v", in)
 			}
@@ -101,21 +101,21 @@ func BenchmarkApply(b *testing.B) {
 	}{{"1000-100", 1000, 100}, {"10000-1000", 10000, 1000}} {
 		b.Run(size.name, func(b *testing.B) {
 			for range b.N {
-				l := newLab(b, size.hosts, true)
-				l.startController()
-				l.wantInstances(size.instances)
+				f := newFleet(b, size.hosts, true)
+				f.startController()
+				f.wantInstances(size.instances)
 				began := time.Now()
-				ids := l.approve()
+				ids := f.approve()
 				b.ReportMetric(time.Since(began).Seconds(), "s/approve")
 				ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
-				if err := l.c.AwaitOperations(ctx, ids); err != nil {
+				if err := f.c.AwaitOperations(ctx, ids); err != nil {
 					b.Fatal(err)
 				}
 				cancel()
-				if l.runningTotal() != size.instances {
-					b.Fatalf("%d guests run", l.runningTotal())
+				if f.runningTotal() != size.instances {
+					b.Fatalf("%d guests run", f.runningTotal())
 				}
-				l.kill()
+				f.kill()
 			}
 		})
 	}

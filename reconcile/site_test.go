@@ -22,9 +22,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// siteLab has five hosts with a BMC and a guest each. vm[0] depends on vm[1], and that on vm[2].
-type siteLab struct {
-	*lab
+// siteFleet has five hosts with a BMC and a guest each. vm[0] depends on vm[1], and that on vm[2].
+type siteFleet struct {
+	*fleet
 	servers    planner.Servers
 	leaderless bool
 	resign     func()
@@ -32,19 +32,19 @@ type siteLab struct {
 
 var siteHosts = []string{"kvm1", "kvm2", "kvm3", "kvm4", "kvm5"}
 
-func (s *siteLab) Servers(context.Context) planner.Servers { return slices.Clone(s.servers) }
-func (s *siteLab) WasLeaderless() bool                     { return s.leaderless }
+func (s *siteFleet) Servers(context.Context) planner.Servers { return slices.Clone(s.servers) }
+func (s *siteFleet) WasLeaderless() bool                     { return s.leaderless }
 
-func (s *siteLab) TransferLeadership(_ context.Context, name string) error {
+func (s *siteFleet) TransferLeadership(_ context.Context, name string) error {
 	for i := range s.servers {
 		s.servers[i].Leads = s.servers[i].Name == name
 	}
 	return nil
 }
 
-func withSite(t *testing.T, test func(*siteLab)) {
+func withSite(t *testing.T, test func(*siteFleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &siteLab{lab: newLab(t, 5, true)}
+		s := &siteFleet{fleet: newFleet(t, 5, true)}
 		s.spec.Fencing.Enabled, s.opts.Switches, s.opts.Cluster = true, s.world, s
 		s.wantInstances(5)
 		for i := range s.spec.Hosts {
@@ -64,7 +64,7 @@ func withSite(t *testing.T, test func(*siteLab)) {
 	})
 }
 
-func (s *siteLab) elect() {
+func (s *siteFleet) elect() {
 	s.startController()
 	stopDrift := s.startDriftController(driftcontrol.Options{})
 	ctx, stop := context.WithCancel(s.t.Context())
@@ -76,15 +76,15 @@ func (s *siteLab) elect() {
 	s.resign = func() { stop(); <-ended; stopDrift(); s.kill() }
 }
 
-func (s *siteLab) set(c sim.Condition, hosts ...string) { inCondition(c, hosts...)(s.lab) }
+func (s *siteFleet) set(c sim.Condition, hosts ...string) { inCondition(c, hosts...)(s.fleet) }
 
-func (s *siteLab) deafen(n int) {
+func (s *siteFleet) deafen(n int) {
 	in, _ := s.vm(n)
 	s.world.SetIgnoresShutdown(siteHosts[n], in.UUID, true)
 }
 
 // runsAfter waits, and fails unless exactly the guests with the given digits run.
-func (s *siteLab) runsAfter(d time.Duration, want string) {
+func (s *siteFleet) runsAfter(d time.Duration, want string) {
 	s.t.Helper()
 	time.Sleep(d)
 	got := ""
@@ -98,7 +98,7 @@ func (s *siteLab) runsAfter(d time.Duration, want string) {
 	}
 }
 
-func (s *siteLab) shutDown(req planner.SiteShutdown, problems ...string) {
+func (s *siteFleet) shutDown(req planner.SiteShutdown, problems ...string) {
 	s.t.Helper()
 	result, err := s.c.ShutDownSite(s.t.Context(), req)
 	var got []string
@@ -110,7 +110,7 @@ func (s *siteLab) shutDown(req planner.SiteShutdown, problems ...string) {
 	}
 }
 
-func (s *siteLab) start() {
+func (s *siteFleet) start() {
 	s.t.Helper()
 	_, err := s.c.StartSite(s.t.Context(), "ann")
 	s.must(err)
@@ -119,7 +119,7 @@ func (s *siteLab) start() {
 var inTime = planner.SiteShutdown{Within: 200 * time.Second}
 
 func TestSiteShutdownSharesItsDeadline(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		s.deafen(0)
 		s.deafen(3)
 		go s.shutDown(inTime, "instance.vm[0] forced", "instance.vm[3] forced")
@@ -138,7 +138,7 @@ func TestSiteShutdownSharesItsDeadline(t *testing.T) {
 }
 
 func TestSiteStartsWhatItStoppedWhateverThePolicy(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		s.spec.Instances[0].Locked, s.spec.Instances[1].OnPoweroff = "audit", spec.OffLeave
 		s.spec.Instances[3].State, s.spec.Instances[4].State = spec.Paused, spec.Stopped
 		s.apply()
@@ -160,7 +160,7 @@ func TestSiteStartsWhatItStoppedWhateverThePolicy(t *testing.T) {
 }
 
 func TestSiteDoesNotWaitForAHostThatLeftTheSpec(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		s.spec.Pools = append(s.spec.Pools, spec.Pool{Address: "pool.own", Name: "own", Type: spec.PoolDir, Path: "/own"})
 		s.spec.Instances[4].Pool = "pool.own"
 		s.apply()
@@ -179,7 +179,7 @@ func TestSiteDoesNotWaitForAHostThatLeftTheSpec(t *testing.T) {
 }
 
 func TestSiteStaysOffForPlannedWork(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		s.set(sim.Cut, "kvm1")
 		s.shutDown(planner.SiteShutdown{Within: time.Hour, StayOff: true}, "host.kvm1 unreached")
 		s.runsAfter(0, "0")
@@ -195,12 +195,12 @@ func TestSiteStaysOffForPlannedWork(t *testing.T) {
 
 func TestSiteShutdownThatIsInterrupted(t *testing.T) {
 	for name, c := range map[string]struct {
-		event func(*siteLab)
+		event func(*siteFleet)
 		want  string
 	}{
-		"by an election": {func(s *siteLab) { s.resign(); s.elect() }, ""},
-		"by a start":     {(*siteLab).start, "01234"},
-		"by the outage": {func(s *siteLab) {
+		"by an election": {func(s *siteFleet) { s.resign(); s.elect() }, ""},
+		"by a start":     {(*siteFleet).start, "01234"},
+		"by the outage": {func(s *siteFleet) {
 			s.resign()
 			s.set(sim.Down, siteHosts...)
 			time.Sleep(time.Hour)
@@ -209,7 +209,7 @@ func TestSiteShutdownThatIsInterrupted(t *testing.T) {
 		}, "01234"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withSite(t, func(s *siteLab) {
+			withSite(t, func(s *siteFleet) {
 				s.deafen(0)
 				ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
 				defer cancel()
@@ -227,7 +227,7 @@ func TestSiteShutdownThatIsInterrupted(t *testing.T) {
 func TestSiteShutdownDuringAnOperation(t *testing.T) {
 	for _, call := range []string{"Migrate", "StartDomain", "DefineDomain"} {
 		t.Run(call, func(t *testing.T) {
-			withSite(t, func(s *siteLab) {
+			withSite(t, func(s *siteFleet) {
 				s.must(s.world.Do("delay * " + call + " 10s"))
 				if s.wantInstances(7); call == "Migrate" {
 					s.setMode(1, spec.ModeDrain)
@@ -254,7 +254,7 @@ func TestSiteShutdownDuringAnOperation(t *testing.T) {
 }
 
 func TestSiteShutsServersDownLast(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		s.servers = planner.Servers{{Name: "a", Healthy: true, Host: "host.kvm5", Guest: "instance.vm[4]"}}
 		if checks, err := s.c.Doctor(s.t.Context(), nil); !strings.Contains(fmt.Sprint(checks), "vm[4] and won't come back") {
 			s.t.Error(checks, err)
@@ -278,7 +278,7 @@ func TestSiteShutsServersDownLast(t *testing.T) {
 }
 
 func TestSiteBringsBackAMinorityOfServersInGuests(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		s.servers = planner.Servers{
 			{Name: "a", Healthy: true, Host: "host.kvm5", Guest: "instance.vm[4]"},
 			{Name: "b", Healthy: true, Host: "host.kvm1"}, {Name: "c", Healthy: true},
@@ -298,7 +298,7 @@ func TestSiteBringsBackAMinorityOfServersInGuests(t *testing.T) {
 // The hold begins before anything has noticed the second copy and frozen the instance.
 func TestSiteShutdownResumesNeitherOfTwoCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &siteLab{lab: newLab(t, 2, true)}
+		s := &siteFleet{fleet: newFleet(t, 2, true)}
 		s.startController()
 		defer s.kill()
 		s.wantInstances(1)
@@ -316,19 +316,19 @@ func TestSiteShutdownResumesNeitherOfTwoCopies(t *testing.T) {
 //tier:race all
 func TestSiteWaitsForASlowHost(t *testing.T) {
 	tier.Of(t, tier.CI)
-	outage := func(s *siteLab) {
+	outage := func(s *siteFleet) {
 		s.set(sim.Down, siteHosts...)
 		time.Sleep(time.Hour)
 		s.set(sim.Up, "kvm1", "kvm2", "kvm4", "kvm5")
 	}
-	for name, event := range map[string]func(*siteLab){
+	for name, event := range map[string]func(*siteFleet){
 		"servers survive": outage,
-		"unannounced":     func(s *siteLab) { s.resign(); outage(s); s.elect() },
-		"announced":       func(s *siteLab) { s.shutDown(inTime); s.resign(); outage(s); s.elect() },
+		"unannounced":     func(s *siteFleet) { s.resign(); outage(s); s.elect() },
+		"announced":       func(s *siteFleet) { s.shutDown(inTime); s.resign(); outage(s); s.elect() },
 	} {
 		for _, end := range []string{"boots", "is dead"} {
 			t.Run(name+" and it "+end, func(t *testing.T) {
-				withSite(t, func(s *siteLab) {
+				withSite(t, func(s *siteFleet) {
 					event(s)
 					s.runsAfter(3*time.Minute, "34")
 					s.resign()
@@ -365,7 +365,7 @@ func TestSiteTellsAnOutageFromTheLossOfTheLeadersHost(t *testing.T) {
 		"all servers were absent": {1, true, state.HostSuspect},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withSite(t, func(s *siteLab) {
+			withSite(t, func(s *siteFleet) {
 				s.wantInstances(c.guests)
 				s.apply()
 				s.resign()
@@ -380,7 +380,7 @@ func TestSiteTellsAnOutageFromTheLossOfTheLeadersHost(t *testing.T) {
 }
 
 func TestSiteKeepsItsMajorityInARoll(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		s.wantInstances(1)
 		s.apply()
 		opts := plan.Options{Roll: &planner.RollOptions{}}
@@ -425,7 +425,7 @@ func TestSiteKeepsItsMajorityInARoll(t *testing.T) {
 }
 
 func TestOnlyAWholeBlockStopsAtOnce(t *testing.T) {
-	withSite(t, func(s *siteLab) {
+	withSite(t, func(s *siteFleet) {
 		for i := range s.spec.Instances {
 			s.spec.Instances[i].State = spec.Stopped
 			if op := s.plan().Operations[0]; (op.Block == "") != (i == 4) {
@@ -436,24 +436,24 @@ func TestOnlyAWholeBlockStopsAtOnce(t *testing.T) {
 }
 
 func TestTheEventOfARestoreNamesTheWayBack(t *testing.T) {
-	withFencing(t, func(l *lab) {
-		l.wantInstances(1)
-		l.spec.Pools[0].Shared, l.spec.Instances[0].OnHostLoss = false, spec.LossRestore
-	}, func(l *lab) {
-		l.keepBackups()
-		l.backUpNow()
+	withFencing(t, func(f *fleet) {
+		f.wantInstances(1)
+		f.spec.Pools[0].Shared, f.spec.Instances[0].OnHostLoss = false, spec.LossRestore
+	}, func(f *fleet) {
+		f.keepBackups()
+		f.backUpNow()
 		time.Sleep(2 * time.Hour)
-		in, _ := l.vm(0)
-		l.world.SetCondition(l.hostName(in.Host), sim.Down)
+		in, _ := f.vm(0)
+		f.world.SetCondition(f.hostName(in.Host), sim.Down)
 		time.Sleep(5 * time.Minute)
 		text := ""
-		for e := range l.rec.State().EventsAfter(0) {
+		for e := range f.rec.State().EventsAfter(0) {
 			if e.Outcome == state.OutcomeEvacuated {
 				text = e.Message
 			}
 		}
 		if !strings.Contains(text, "the backup is 2h") || !strings.Contains(text, "`novaplan revert 'instance.vm[0]'`") {
-			l.t.Errorf("the event is %q", text)
+			f.t.Errorf("the event is %q", text)
 		}
 	})
 }

@@ -20,18 +20,18 @@ func TestStopEndsWithTheGuest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, false)
-				l.world = sim.New(sim.Options{Latency: time.Millisecond, Shutdown: shutdown})
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
-				l.apply()
+				f := newFleet(t, 1, false)
+				f.world = sim.New(sim.Options{Latency: time.Millisecond, Shutdown: shutdown})
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
+				f.apply()
 				if name == "not told" {
-					l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "event"})
+					f.world.Inject(sim.Fault{Kind: sim.Drop, Method: "event"})
 				}
-				l.setPower(spec.Stopped)
-				l.apply()
-				if took := l.durationOf(state.Stop); took < shutdown || took > shutdown+late {
+				f.setPower(spec.Stopped)
+				f.apply()
+				if took := f.durationOf(state.Stop); took < shutdown || took > shutdown+late {
 					t.Errorf("took %s, want at most %s more than %s", took, late, shutdown)
 				}
 			})
@@ -40,48 +40,38 @@ func TestStopEndsWithTheGuest(t *testing.T) {
 }
 
 func TestASlowPowerCutSucceeds(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.apply()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.apply()
 		const slow = 25 * time.Second
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DestroyDomain", After: slow})
-		l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Hard: true})
-		if took := l.durationOf(state.Reboot); took < slow || l.runningTotal() != 1 {
-			t.Errorf("it took %s\n%s", took, l.dump())
+		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DestroyDomain", After: slow})
+		f.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Hard: true})
+		if took := f.durationOf(state.Reboot); took < slow || f.runningTotal() != 1 {
+			t.Errorf("it took %s\n%s", took, f.dump())
 		}
 	})
-}
-
-// durationOf returns how long the one operation of that action was under way.
-func (l *lab) durationOf(action state.Action) (took time.Duration) {
-	for _, op := range l.rec.State().Operations.All() {
-		if op.Action == action {
-			took = op.Ended.Sub(op.Started)
-		}
-	}
-	return took
 }
 
 // TestAbortedReboot: a guest that was shut down for a reboot is started again even if the command is aborted.
 func TestAbortedReboot(t *testing.T) {
 	for _, after := range []time.Duration{time.Second, 9 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 1, true)
-			l.world = sim.New(sim.Options{Shutdown: 10 * time.Second})
-			l.startController()
-			defer l.kill()
-			l.wantInstances(1)
-			l.apply()
-			ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(l)
-			ids := l.approve()
+			f := newFleet(t, 1, true)
+			f.world = sim.New(sim.Options{Shutdown: 10 * time.Second})
+			f.startController()
+			defer f.kill()
+			f.wantInstances(1)
+			f.apply()
+			ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(f)
+			ids := f.approve()
 			time.Sleep(after)
-			l.c.Abort()
-			if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
+			f.c.Abort()
+			if err := f.c.AwaitOperations(t.Context(), ids); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(5 * time.Minute)
-			if l.runningTotal() != 1 {
-				t.Errorf("aborted after %s, and it is off\n%s", after, l.dump())
+			if f.runningTotal() != 1 {
+				t.Errorf("aborted after %s, and it is off\n%s", after, f.dump())
 			}
 		})
 	}
@@ -90,21 +80,21 @@ func TestAbortedReboot(t *testing.T) {
 // TestRefusedReboot: its host doesn't start the guest again. The reboot has failed, and the next plan starts it.
 func TestRefusedReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 2})
-		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(l)
-		l.apply()
-		if op := l.lastOperation(state.Reboot); op.Phase != state.Failed {
-			t.Errorf("it is %s\n%s", op.Phase, l.dump())
+		f := newFleet(t, 1, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 2})
+		ask(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm"})(f)
+		f.apply()
+		if op := f.lastOperation(state.Reboot); op.Phase != state.Failed {
+			t.Errorf("it is %s\n%s", op.Phase, f.dump())
 		}
-		l.apply()
-		l.checkPlanEmpty()
-		if l.runningTotal() != 1 {
-			t.Errorf("it is off\n%s", l.dump())
+		f.apply()
+		f.checkPlanEmpty()
+		if f.runningTotal() != 1 {
+			t.Errorf("it is off\n%s", f.dump())
 		}
 	})
 }

@@ -28,46 +28,46 @@ func TestStuckMigration(t *testing.T) {
 }
 
 func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
-	l := newLab(t, 2, shared)
-	l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, end
-	l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
-	l.startController()
-	l.wantInstances(2)
-	l.apply()
-	before := l.runningByHost()
-	l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
+	f := newFleet(t, 2, shared)
+	f.spec.Migration.Timeout, f.spec.Migration.OnTimeout = time.Minute, end
+	f.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
+	f.startController()
+	f.wantInstances(2)
+	f.apply()
+	before := f.runningByHost()
+	f.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
 	// The call fails while disks are still being copied.
-	l.world.Inject(sim.Fault{
+	f.world.Inject(sim.Fault{
 		Kind: sim.Fail, Host: "kvm1", Method: "HurryMigration", Err: hypervisor.ErrState, Times: 2,
 	})
-	l.setMode(1, spec.ModeDrain)
+	f.setMode(1, spec.ModeDrain)
 	began := time.Now()
-	ids := l.approve()
+	ids := f.approve()
 	if killed {
 		time.Sleep(30 * time.Second)
-		l.kill()
-		l.startController()
+		f.kill()
+		f.startController()
 	}
-	defer l.kill()
-	if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
+	defer f.kill()
+	if err := f.c.AwaitOperations(t.Context(), ids); err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(began); took < time.Minute || took > 3*time.Minute {
 		t.Errorf("it took %s", took)
 	}
-	l.checkInvariants()
-	after := l.runningByHost()
+	f.checkInvariants()
+	after := f.runningByHost()
 	// The next controller retries after the abort, and that attempt doesn't get stuck.
 	if stays := end == "" && !killed; stays != (after["kvm1"] == before["kvm1"]) {
-		t.Errorf("before %v, after %v\n%s", before, after, l.dump())
+		t.Errorf("before %v, after %v\n%s", before, after, f.dump())
 	}
-	for _, d := range l.world.Truth().Domains {
+	for _, d := range f.world.Truth().Domains {
 		if d.Starts != 1 || d.Power != "running" {
 			t.Errorf("%s is %s and was started %d times", d.Name, d.Power, d.Starts)
 		}
 	}
 	for _, id := range ids {
-		if op, _ := l.rec.State().Operations.Get(id); op != nil && op.Error != "" &&
+		if op, _ := f.rec.State().Operations.Get(id); op != nil && op.Error != "" &&
 			!strings.Contains(op.Error, "not done after 1m0s") {
 			t.Errorf("it says %q", op.Error)
 		}
@@ -78,22 +78,22 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 // ends, so the operator must be alerted.
 func TestTornPostCopyIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
-		l.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.applyOnFirst()
-		l.world.Inject(sim.Fault{Kind: sim.Tear, Host: "kvm1", Method: "Migrate", Times: 1})
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+		f := newFleet(t, 2, true)
+		f.spec.Migration.Timeout, f.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
+		f.spec.Migration.NativeTLS = spec.TLSNever // Post-copy needs that.
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.applyOnFirst()
+		f.world.Inject(sim.Fault{Kind: sim.Tear, Host: "kvm1", Method: "Migrate", Times: 1})
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 		time.Sleep(10 * time.Minute)
-		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
+		in, _ := f.rec.State().Instances.Get("instance.vm[0]")
 		if in.Phase != state.Frozen || !strings.Contains(in.Why, "unexpected state on kvm1") {
-			t.Errorf("it is %s: %q\n%s", in.Phase, in.Why, l.dump())
+			t.Errorf("it is %s: %q\n%s", in.Phase, in.Why, f.dump())
 		}
-		for _, d := range l.world.Truth().Domains {
+		for _, d := range f.world.Truth().Domains {
 			if d.Host == "kvm1" && d.Power != hypervisor.PowerPaused {
 				t.Errorf("its old end is %s", d.Power)
 			}
@@ -105,52 +105,52 @@ func TestTornPostCopyIsFrozen(t *testing.T) {
 // attempt.
 func TestLateAbortHitsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, true)
-		l.world = sim.New(sim.Options{MigrationSpeed: 50 << 20})
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.applyOnFirst()
-		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
-		l.world.Inject(sim.Fault{
+		f := newFleet(t, 3, true)
+		f.world = sim.New(sim.Options{MigrationSpeed: 50 << 20})
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.applyOnFirst()
+		f.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
+		f.world.Inject(sim.Fault{
 			Kind: sim.Delay, Host: "kvm1", Method: "AbortMigration", After: 10 * time.Second, Times: 1,
 		})
-		l.setMode(1, spec.ModeDrain)
-		ids := l.approve()
-		for l.world.TriggeredFaults()[sim.Delay] == 0 {
+		f.setMode(1, spec.ModeDrain)
+		ids := f.approve()
+		for f.world.TriggeredFaults()[sim.Delay] == 0 {
 			time.Sleep(time.Second)
 		}
-		for _, d := range l.world.Truth().Domains {
+		for _, d := range f.world.Truth().Domains {
 			if d.Host != "kvm1" {
-				if err := l.world.OpenDirect(d.Host).DestroyDomain(t.Context(), d.UUID); err != nil {
+				if err := f.world.OpenDirect(d.Host).DestroyDomain(t.Context(), d.UUID); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
+		if err := f.c.AwaitOperations(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
-		if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Done || len(op.Tried) != 1 {
+		if op, _ := f.rec.State().Operations.Get(ids[0]); op.Phase != state.Done || len(op.Tried) != 1 {
 			t.Errorf("it is %s after %d tries: %s", op.Phase, len(op.Tried)+1, op.Error)
 		}
-		l.checkInvariants()
+		f.checkInvariants()
 	})
 }
 
 // TestMigrationSaysWhatIsLeft: a live migration's progress includes the data sent, the data remaining, and the rate.
 func TestMigrationSaysWhatIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2)
-		l.apply()
-		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1}) // else it is done at once
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(2)
+		f.apply()
+		f.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1}) // else it is done at once
 		// The creates report their ends after the apply has returned.
 		synctest.Wait()
-		follow := l.c.Follow(t.Context())
-		l.setMode(1, spec.ModeDrain)
-		l.approve()
+		follow := f.c.Follow(t.Context())
+		f.setMode(1, spec.ModeDrain)
+		f.approve()
 		for p := range follow {
 			if p.Step == "migrating" && p.Done > 0 && p.Remaining > 0 && p.Rate > 0 && p.Done+p.Remaining == p.Total {
 				return

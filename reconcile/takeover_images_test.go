@@ -7,45 +7,20 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// loseRecord begins with a new record, which knows nothing.
-func (l *lab) loseRecord() {
-	l.t.Helper()
-	l.kill()
-	l.rec = cluster.NewMemory(state.Sim)
-	l.startController()
-}
-
-// takeover runs a takeover and returns its messages about files that it left alone.
-func (l *lab) takeover(gone ...spec.Address) []string {
-	l.t.Helper()
-	wanted, before := l.copySpec(), l.rec.State().LastEvent
-	if err := l.c.Takeover(l.t.Context(), &wanted, gone, "test"); err != nil {
-		l.t.Fatalf("%v\n%s", err, l.dump())
-	}
-	var left []string
-	for e := range l.rec.State().EventsAfter(before) {
-		if e.Kind == state.NoteLeft {
-			left = append(left, e.Message)
-		}
-	}
-	return left
-}
-
 // noPools makes the spec use the hosts' default pools.
-func (l *lab) noPools() {
-	l.spec.Pools = nil
-	for i := range l.spec.Instances {
-		l.spec.Instances[i].Pool = ""
+func (f *fleet) noPools() {
+	f.spec.Pools = nil
+	for i := range f.spec.Instances {
+		f.spec.Instances[i].Pool = ""
 	}
-	for i := range l.spec.Volumes {
-		l.spec.Volumes[i].Pool = ""
+	for i := range f.spec.Volumes {
+		f.spec.Volumes[i].Pool = ""
 	}
 }
 
@@ -55,34 +30,34 @@ func TestTakeoverFindsImages(t *testing.T) {
 	for name, shared := range map[string]bool{"shared pool": true, "local pools": false, "default pools": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, shared)
-				l.startController()
-				l.wantInstances(3)
-				l.volumes(1024, 0, 1)
-				l.spec.Volumes = append(l.spec.Volumes,
+				f := newFleet(t, 3, shared)
+				f.startController()
+				f.wantInstances(3)
+				f.volumes(1024, 0, 1)
+				f.spec.Volumes = append(f.spec.Volumes,
 					spec.Volume{Address: "volume.spare", Name: "spare", Size: 2048, Pool: "pool.vms"})
 				if name == "default pools" {
-					l.noPools()
+					f.noPools()
 				}
-				l.apply()
-				ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]", Name: "golden"})(l)
-				l.apply()
-				l.spec.Instances[1].State = spec.Shelved
-				l.apply()
-				l.passDays(2) // the disks that it had are deleted
-				before := l.rec.State()
-				l.loseRecord()
-				defer func() { l.kill() }()
+				f.apply()
+				ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]", Name: "golden"})(f)
+				f.apply()
+				f.spec.Instances[1].State = spec.Shelved
+				f.apply()
+				f.passDays(2) // the disks that it had are deleted
+				before := f.rec.State()
+				f.loseRecord()
+				defer func() { f.kill() }()
 				if shared { // libvirt knows of a pool where a disk was made in it
-					if err := l.world.Do("fail kvm1 ListVolumes err=notfound"); err != nil {
+					if err := f.world.Do("fail kvm1 ListVolumes err=notfound"); err != nil {
 						t.Fatal(err)
 					}
 				}
-				if left := l.takeover(); len(left) > 0 {
+				if left := f.takeover(); len(left) > 0 {
 					t.Errorf("left alone: %q", left)
 				}
-				l.world.ClearFaults("")
-				now := l.rec.State()
+				f.world.ClearFaults("")
+				now := f.rec.State()
 				was, _ := before.Shelved.Get("instance.vm[1]")
 				is, ok := now.Shelved.Get("instance.vm[1]")
 				if !ok || is.Instance.UUID != was.Instance.UUID || !slices.Equal(is.Instance.NICs, was.Instance.NICs) ||
@@ -97,13 +72,13 @@ func TestTakeoverFindsImages(t *testing.T) {
 				if was, is := lives(before), lives(now); !maps.Equal(was, is) {
 					t.Errorf("there were %v, and are %v", was, is)
 				}
-				l.apply()
-				l.checkConverged()
-				l.spec.Instances[1].State = spec.Running
-				l.apply()
-				l.checkConverged()
-				if l.runningTotal() != 3 {
-					t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
+				f.apply()
+				f.checkConverged()
+				f.spec.Instances[1].State = spec.Running
+				f.apply()
+				f.checkConverged()
+				if f.runningTotal() != 3 {
+					t.Errorf("guests run on %v\n%s", f.runningByHost(), f.dump())
 				}
 			})
 		})
@@ -131,40 +106,40 @@ func TestRecordLostWhileShelving(t *testing.T) {
 }
 
 func loseAt(t *testing.T, s scenario, k int) bool {
-	l := newLab(t, 3, s.shared)
-	l.startController()
-	s.setup(l)
-	l.apply()
-	l.kill()
-	was := lives(l.rec.State())
+	f := newFleet(t, 3, s.shared)
+	f.startController()
+	s.setup(f)
+	f.apply()
+	f.kill()
+	was := lives(f.rec.State())
 	bomb := newCrashPoint(k)
-	l.opts.Trace = bomb.trace
-	s.change(l)
-	l.startController()
-	ids := l.approve()
+	f.opts.Trace = bomb.trace
+	s.change(f)
+	f.startController()
+	ids := f.approve()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	settled := make(chan error, 1)
-	c := l.c
+	c := f.c
 	go func() { settled <- c.AwaitOperations(ctx, ids) }()
 	select {
 	case <-bomb.reached:
-		l.stop()
+		f.stop()
 		bomb.disarm()
 		cancel()
 		<-settled
 	case <-settled:
 	}
-	l.opts.Trace = nil
-	l.loseRecord()
-	defer func() { l.kill() }()
-	l.takeover()
-	l.apply()
-	l.apply()
-	l.checkNoViolations()
-	l.checkNothingToDo()
-	if now := lives(l.rec.State()); !maps.Equal(was, now) || l.runningTotal() != s.guests {
-		t.Errorf("killed at %s: there were %v and are %v, %d run\n%s", bomb.where, was, now, l.runningTotal(), l.dump())
+	f.opts.Trace = nil
+	f.loseRecord()
+	defer func() { f.kill() }()
+	f.takeover()
+	f.apply()
+	f.apply()
+	f.checkNoViolations()
+	f.checkNothingToDo()
+	if now := lives(f.rec.State()); !maps.Equal(was, now) || f.runningTotal() != s.guests {
+		t.Errorf("killed at %s: there were %v and are %v, %d run\n%s", bomb.where, was, now, f.runningTotal(), f.dump())
 	}
 	return bomb.where != ""
 }
@@ -182,12 +157,4 @@ func lives(st state.State) map[string]string {
 		uuids[a] = v.UUID
 	}
 	return uuids
-}
-
-// checkNothingToDo fails unless nothing is left to do. Files that only the lost record knew are left.
-func (l *lab) checkNothingToDo() {
-	l.t.Helper()
-	if p := l.plan(); !p.Empty() || len(p.Errors) > 0 {
-		l.t.Errorf("the next plan is not empty: %+v %+v", p.Changes, p.Errors)
-	}
 }

@@ -20,39 +20,39 @@ import (
 
 // A takeover records what has happened to a volume since an archive was saved, whether or not its old file is left.
 func TestArchiveOlderThanAVolume(t *testing.T) {
-	detach := func(l *lab) { l.spec.Instances[0].Attach = nil }
-	move := func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" }
-	remove := func(l *lab) { l.volumes(0) }
-	add := func(l *lab) { l.volumes(1024, 0); detach(l) }
-	for name, c := range map[string]struct{ before, after []func(*lab) }{
-		"detached":           {nil, []func(*lab){detach}},
-		"moved":              {[]func(*lab){detach}, []func(*lab){move}},
-		"moved in use":       {nil, []func(*lab){move}},
-		"moved and detached": {nil, []func(*lab){move, detach}},
-		"made anew":          {[]func(*lab){detach}, []func(*lab){remove, add}},
-		"detached and anew":  {nil, []func(*lab){remove, add}},
+	detach := func(f *fleet) { f.spec.Instances[0].Attach = nil }
+	move := func(f *fleet) { f.spec.Volumes[0].Pool = "pool.other" }
+	remove := func(f *fleet) { f.volumes(0) }
+	add := func(f *fleet) { f.volumes(1024, 0); detach(f) }
+	for name, c := range map[string]struct{ before, after []func(*fleet) }{
+		"detached":           {nil, []func(*fleet){detach}},
+		"moved":              {[]func(*fleet){detach}, []func(*fleet){move}},
+		"moved in use":       {nil, []func(*fleet){move}},
+		"moved and detached": {nil, []func(*fleet){move, detach}},
+		"made anew":          {[]func(*fleet){detach}, []func(*fleet){remove, add}},
+		"detached and anew":  {nil, []func(*fleet){remove, add}},
 	} {
 		for _, days := range []int{0, 3} {
 			t.Run(fmt.Sprint(name, "/days=", days), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := labWithAVolume(t, c.before...)
-					defer func() { l.kill() }()
-					old := l.rec.State()
-					l.applyEach(c.after...)
-					l.must(l.c.Housekeeping(t.Context()))
-					l.passDays(days)
-					want, _ := l.rec.State().Volumes.Get("volume.data[0]")
-					l.kill()
-					l.restore(old)
-					l.takeover()
-					if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); has.UUID != want.UUID ||
+					f := fleetWithAVolume(t, c.before...)
+					defer func() { f.kill() }()
+					old := f.rec.State()
+					f.applyEach(c.after...)
+					f.must(f.c.Housekeeping(t.Context()))
+					f.passDays(days)
+					want, _ := f.rec.State().Volumes.Get("volume.data[0]")
+					f.kill()
+					f.restore(old)
+					f.takeover()
+					if has, _ := f.rec.State().Volumes.Get("volume.data[0]"); has.UUID != want.UUID ||
 						has.Path != want.Path || has.Instance != want.Instance {
 						t.Errorf("the record has\n%+v, want\n%+v", has, want)
 					}
-					if ids := l.approve(); len(ids) > 0 { // The archive's revision lacks the later edits.
-						t.Errorf("recording the edits takes operations\n%s", l.dump())
+					if ids := f.approve(); len(ids) > 0 { // The archive's revision lacks the later edits.
+						t.Errorf("recording the edits takes operations\n%s", f.dump())
 					}
-					l.checkNothingToDo()
+					f.checkNothingToDo()
 				})
 			})
 		}
@@ -61,64 +61,64 @@ func TestArchiveOlderThanAVolume(t *testing.T) {
 
 func TestArchiveOlderThanTheRenameOfAVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := labWithAVolume(t, func(l *lab) { l.spec.Instances[0].Attach = nil })
-		defer func() { l.kill() }()
-		old := l.rec.State()
-		l.spec.Moved = []spec.Moved{{From: "volume.data[0]", To: "volume.other"}}
-		l.spec.Volumes[0].Address = "volume.other"
-		l.apply()
-		l.passDays(1)
-		l.kill()
-		l.restore(old)
-		if l.takeover(); l.rec.State().Volumes.Len() != 1 {
-			t.Errorf("one file is %d volumes", l.rec.State().Volumes.Len())
+		f := fleetWithAVolume(t, func(f *fleet) { f.spec.Instances[0].Attach = nil })
+		defer func() { f.kill() }()
+		old := f.rec.State()
+		f.spec.Moved = []spec.Moved{{From: "volume.data[0]", To: "volume.other"}}
+		f.spec.Volumes[0].Address = "volume.other"
+		f.apply()
+		f.passDays(1)
+		f.kill()
+		f.restore(old)
+		if f.takeover(); f.rec.State().Volumes.Len() != 1 {
+			t.Errorf("one file is %d volumes", f.rec.State().Volumes.Len())
 		}
-		l.apply()
-		l.checkConverged()
+		f.apply()
+		f.checkConverged()
 	})
 }
 
 // What was renamed since the archive stays one thing, and the plan asks for the moved block if that is gone.
 func TestArchiveOlderThanARename(t *testing.T) {
-	renameVolume := func(l *lab) {
-		l.spec.Moved = []spec.Moved{{From: "volume.data[0]", To: "volume.other"}}
-		l.spec.Volumes[0].Address, l.spec.Instances[0].Attach = "volume.other", []spec.Attach{{Volume: "volume.other"}}
+	renameVolume := func(f *fleet) {
+		f.spec.Moved = []spec.Moved{{From: "volume.data[0]", To: "volume.other"}}
+		f.spec.Volumes[0].Address, f.spec.Instances[0].Attach = "volume.other", []spec.Attach{{Volume: "volume.other"}}
 	}
-	renameGuest := func(l *lab) {
-		l.spec.Moved = []spec.Moved{{From: l.spec.Instances[0].Address, To: "instance.other"}}
-		l.spec.Instances[0].Address = "instance.other"
+	renameGuest := func(f *fleet) {
+		f.spec.Moved = []spec.Moved{{From: f.spec.Instances[0].Address, To: "instance.other"}}
+		f.spec.Instances[0].Address = "instance.other"
 	}
-	detach := func(l *lab) { l.spec.Instances[0].Attach = nil }
-	shelve := func(l *lab) { l.spec.Instances[0].State = spec.Shelved }
-	start := func(l *lab) { l.spec.Instances[0].State = spec.Running }
-	stop := func(l *lab) { l.spec.Instances[0].State = spec.Stopped }
-	for name, c := range map[string]struct{ before, after []func(*lab) }{
-		"attached volume": {nil, []func(*lab){renameVolume, stop, start}},
-		"shelved guest":   {[]func(*lab){detach, shelve}, []func(*lab){renameGuest}},
-		"shelved since":   {[]func(*lab){detach}, []func(*lab){renameGuest, shelve}},
-		"unshelved since": {[]func(*lab){detach, shelve}, []func(*lab){renameGuest, start}},
+	detach := func(f *fleet) { f.spec.Instances[0].Attach = nil }
+	shelve := func(f *fleet) { f.spec.Instances[0].State = spec.Shelved }
+	start := func(f *fleet) { f.spec.Instances[0].State = spec.Running }
+	stop := func(f *fleet) { f.spec.Instances[0].State = spec.Stopped }
+	for name, c := range map[string]struct{ before, after []func(*fleet) }{
+		"attached volume": {nil, []func(*fleet){renameVolume, stop, start}},
+		"shelved guest":   {[]func(*fleet){detach, shelve}, []func(*fleet){renameGuest}},
+		"shelved since":   {[]func(*fleet){detach}, []func(*fleet){renameGuest, shelve}},
+		"unshelved since": {[]func(*fleet){detach, shelve}, []func(*fleet){renameGuest, start}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := labWithAVolume(t, c.before...)
-				defer func() { l.kill() }()
-				old := l.rec.State()
-				l.applyEach(c.after...)
-				l.must(l.c.Housekeeping(t.Context()))
-				l.kill()
-				l.restore(old)
-				moved := l.spec.Moved
-				l.spec.Moved = nil
-				l.takeover()
-				if st := l.rec.State(); st.Volumes.Len() != 1 || st.Instances.Len()+st.Shelved.Len() != 1 {
-					t.Fatalf("the record has something twice\n%s", l.dump())
+				f := fleetWithAVolume(t, c.before...)
+				defer func() { f.kill() }()
+				old := f.rec.State()
+				f.applyEach(c.after...)
+				f.must(f.c.Housekeeping(t.Context()))
+				f.kill()
+				f.restore(old)
+				moved := f.spec.Moved
+				f.spec.Moved = nil
+				f.takeover()
+				if st := f.rec.State(); st.Volumes.Len() != 1 || st.Instances.Len()+st.Shelved.Len() != 1 {
+					t.Fatalf("the record has something twice\n%s", f.dump())
 				}
-				if p := l.plan(); p.Blocked() == nil {
+				if p := f.plan(); p.Blocked() == nil {
 					t.Errorf("without the moved block the plan is %+v", p.Changes)
 				}
-				l.spec.Moved = moved
-				l.apply()
-				l.checkNothingToDo()
+				f.spec.Moved = moved
+				f.apply()
+				f.checkNothingToDo()
 			})
 		})
 	}
@@ -126,87 +126,80 @@ func TestArchiveOlderThanARename(t *testing.T) {
 
 func TestTakeoverNamesAVolumeWithoutItsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := labWithAVolume(t)
-		defer func() { l.kill() }()
-		old := l.rec.State()
-		l.applyEach(func(l *lab) { l.volumes(0) })
-		l.passDays(3)
-		l.kill()
-		l.restore(old)
-		if notes := strings.Join(l.takeover(), "\n"); !strings.Contains(notes, "volume.data[0] is in the record, but") {
+		f := fleetWithAVolume(t)
+		defer func() { f.kill() }()
+		old := f.rec.State()
+		f.applyEach(func(f *fleet) { f.volumes(0) })
+		f.passDays(3)
+		f.kill()
+		f.restore(old)
+		if notes := strings.Join(f.takeover(), "\n"); !strings.Contains(notes, "volume.data[0] is in the record, but") {
 			t.Errorf("the notes are %q", notes)
 		}
-		l.apply()
-		l.checkConverged()
+		f.apply()
+		f.checkConverged()
 	})
 }
 
-// labWithAVolume returns a running fleet of one instance with a volume, after some edits.
-func labWithAVolume(t *testing.T, edits ...func(*lab)) *lab {
-	l := newLab(t, 2, true)
-	l.spec.Pools = append(l.spec.Pools,
+// fleetWithAVolume returns a running fleet of one instance with a volume, after some edits.
+func fleetWithAVolume(t *testing.T, edits ...func(*fleet)) *fleet {
+	f := newFleet(t, 2, true)
+	f.spec.Pools = append(f.spec.Pools,
 		spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other", Shared: true})
-	l.startController()
-	l.wantInstances(1)
-	l.volumes(1024, 0)
-	l.apply()
-	l.applyEach(edits...)
-	return l
-}
-
-func (l *lab) applyEach(edits ...func(*lab)) {
-	for _, edit := range edits {
-		edit(l)
-		l.apply()
-	}
+	f.startController()
+	f.wantInstances(1)
+	f.volumes(1024, 0)
+	f.apply()
+	f.applyEach(edits...)
+	return f
 }
 
 // The archive has the volume attached to a guest that has been terminated since, and names a file that is in the trash.
 func TestArchiveOlderThanTheEndOfAVolumesGuest(t *testing.T) {
-	failOver := func(l *lab) {
-		l.killHost(1)
-		l.apply()
-		l.reviveFirst()
+	failOver := func(f *fleet) {
+		f.killHost(1)
+		f.apply()
+		f.reviveFirst()
 	}
-	move := func(l *lab) {
-		l.spec.Pools = append(l.spec.Pools,
+	move := func(f *fleet) {
+		f.spec.Pools = append(f.spec.Pools,
 			spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other"})
-		l.spec.Instances[0].Replica, l.spec.Instances[0].OnHostLoss = nil, spec.LossWait
-		l.spec.Volumes[0].Pool = "pool.other"
+		f.spec.Instances[0].Replica, f.spec.Instances[0].OnHostLoss = nil, spec.LossWait
+		f.spec.Volumes[0].Pool = "pool.other"
 	}
-	dropLabels := func(l *lab) { l.must(l.c.Housekeeping(l.t.Context())) }
-	for name, c := range map[string]struct{ before, after []func(*lab) }{
-		"failover": {nil, []func(*lab){failOver, dropLabels}},
-		"move":     {nil, []func(*lab){move}},
-		"move, and a dead host's file still has its label": {[]func(*lab){failOver}, []func(*lab){move}},
-		"only a dead host's file still has its label":      {[]func(*lab){failOver}, nil},
+	dropLabels := func(f *fleet) { f.must(f.c.Housekeeping(f.t.Context())) }
+	for name, c := range map[string]struct{ before, after []func(*fleet) }{
+		"failover": {nil, []func(*fleet){failOver, dropLabels}},
+		"move":     {nil, []func(*fleet){move}},
+		"move, and a dead host's file still has its label": {[]func(*fleet){failOver}, []func(*fleet){move}},
+		"only a dead host's file still has its label":      {[]func(*fleet){failOver}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
-				l.applyEach(c.before...)
-				old := l.rec.State()
+			inFailoverFleet(t, replicatedOnFirst, func(f *fleet, _, _ []sim.Data) {
+				f.applyEach(c.before...)
+				old := f.rec.State()
 				was, _ := old.Volumes.Get("volume.data[0]")
-				l.applyEach(c.after...)
-				l.wantInstances(0)
-				l.apply()
-				want, _ := l.rec.State().Volumes.Get("volume.data[0]")
-				l.kill()
-				l.restore(old)
-				notes := strings.Join(l.takeover(), "\n")
+				f.applyEach(c.after...)
+				f.wantInstances(0)
+				f.apply()
+				want, _ := f.rec.State().Volumes.Get("volume.data[0]")
+				f.kill()
+				f.restore(old)
+				notes := strings.Join(f.takeover(), "\n")
 				if was.Path != want.Path && !strings.Contains(notes, was.Path) || strings.Contains(notes, "can't tell") {
-					l.t.Errorf("the notes don't name %s, or have a doubt:\n%s", was.Path, notes)
+					f.t.Errorf("the notes don't name %s, or have a doubt:\n%s", was.Path, notes)
 				}
-				has, _ := l.rec.State().Volumes.Get("volume.data[0]")
-				guest, _ := l.rec.State().Instances.Get("instance.vm[0]")
+				has, _ := f.rec.State().Volumes.Get("volume.data[0]")
+				guest, _ := f.rec.State().Instances.Get("instance.vm[0]")
 				if has.Host != want.Host || has.Path != want.Path || was.Path != want.Path && len(guest.AttachedVolumes()) > 0 {
-					l.t.Errorf("the record has\n%+v, want\n%+v", has, want)
+					f.t.Errorf("the record has\n%+v, want\n%+v", has, want)
 				}
-				l.apply()
-				if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); has.Path != want.Path || has.Instance != "" {
-					l.t.Errorf("after the guest's second termination, the record has %+v", has)
+				f.apply()
+				if has, _ := f.rec.State().Volumes.Get("volume.data[0]"); has.Path != want.Path || has.Instance != "" {
+					f.t.Errorf("after the guest's second termination, the record has %+v", has)
 				}
-				if l.passDays(9); !l.hasFile(want.Path) || l.trashNames(want.Path) {
-					l.t.Errorf("the volume's file %s is deleted or in the trash", want.Path)
+				if f.passDays(9); !f.hasFile(want.Path) || f.trashNames(want.Path) {
+					f.t.Errorf("the volume's file %s is deleted or in the trash", want.Path)
 				}
 			})
 		})
@@ -228,42 +221,42 @@ func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
 		"an archive and an old definition": {true, "after", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
-				archive := l.rec.State()
+			inFailoverFleet(t, replicatedOnFirst, func(f *fleet, _, _ []sim.Data) {
+				archive := f.rec.State()
 				older, _ := archive.Volumes.Get("volume.data[0]")
-				l.killHost(1)
-				l.apply()
+				f.killHost(1)
+				f.apply()
 				if c.returns == "before" {
-					l.applyEach((*lab).reviveFirst)
+					f.applyEach((*fleet).reviveFirst)
 				}
-				l.applyEach(func(l *lab) { l.wantInstances(0) })
-				newer, _ := l.rec.State().Volumes.Get("volume.data[0]")
+				f.applyEach(func(f *fleet) { f.wantInstances(0) })
+				newer, _ := f.rec.State().Volumes.Get("volume.data[0]")
 				if c.hasArchive {
-					l.kill()
-					l.restore(archive)
+					f.kill()
+					f.restore(archive)
 				} else {
-					l.loseRecord()
+					f.loseRecord()
 				}
 				if c.returns == "after" {
-					l.reviveFirst()
+					f.reviveFirst()
 				}
-				notes := l.takeover("host.kvm1") // It counts as gone only if it doesn't answer.
+				notes := f.takeover("host.kvm1") // It counts as gone only if it doesn't answer.
 				if !slices.ContainsFunc(notes, func(note string) bool {
 					return strings.Contains(note, "can't tell which is newer") &&
 						strings.Contains(note, path.Base(older.Path)) && strings.Contains(note, path.Base(newer.Path))
 				}) {
-					l.t.Errorf("no note has a doubt and both files:\n%s", strings.Join(notes, "\n"))
+					f.t.Errorf("no note has a doubt and both files:\n%s", strings.Join(notes, "\n"))
 				}
-				if has, _ := l.rec.State().Volumes.Get("volume.data[0]"); c.takesNewer && has.Path != newer.Path {
-					l.t.Errorf("the record has %s, want %s", has.Path, newer.Path)
+				if has, _ := f.rec.State().Volumes.Get("volume.data[0]"); c.takesNewer && has.Path != newer.Path {
+					f.t.Errorf("the record has %s, want %s", has.Path, newer.Path)
 				}
 				if c.returns != "never" {
-					l.chooseFiles(older, newer, older)
+					f.chooseFiles(older, newer, older)
 				}
-				l.apply()
-				l.passDays(9)
-				if !l.hasFile(older.Path) || !l.hasFile(newer.Path) {
-					l.t.Errorf("a file was deleted: kvm1 has %q, and kvm2 has %q", l.filesOn("kvm1"), l.filesOn("kvm2"))
+				f.apply()
+				f.passDays(9)
+				if !f.hasFile(older.Path) || !f.hasFile(newer.Path) {
+					f.t.Errorf("a file was deleted: kvm1 has %q, and kvm2 has %q", f.filesOn("kvm1"), f.filesOn("kvm2"))
 				}
 			})
 		})
@@ -271,18 +264,18 @@ func TestTakeoverOfAVolumeWithTwoFiles(t *testing.T) {
 }
 
 // chooseFiles gives a volume some files in turn. Neither time nor a later takeover may take a choice back.
-func (l *lab) chooseFiles(all ...*state.Volume) {
-	wanted := l.copySpec()
-	if err := l.c.Takeover(l.t.Context(), &wanted, nil, "test", "np-none.qcow2"); err == nil {
-		l.t.Error("a file that doesn't exist was accepted")
+func (f *fleet) chooseFiles(all ...*state.Volume) {
+	wanted := f.copySpec()
+	if err := f.c.Takeover(f.t.Context(), &wanted, nil, "test", "np-none.qcow2"); err == nil {
+		f.t.Error("a file that doesn't exist was accepted")
 	}
 	for _, v := range all {
-		l.must(l.c.Takeover(l.t.Context(), &wanted, nil, "test", v.Host.Label()+":"+v.Path))
-		l.apply()
-		l.passDays(2)
-		l.takeover()
-		if has, _ := l.rec.State().Volumes.Get(string(v.Address)); has.Path != v.Path || has.Host != v.Host {
-			l.t.Errorf("the record has %s on %s, want %s on %s", has.Path, has.Host, v.Path, v.Host)
+		f.must(f.c.Takeover(f.t.Context(), &wanted, nil, "test", v.Host.Label()+":"+v.Path))
+		f.apply()
+		f.passDays(2)
+		f.takeover()
+		if has, _ := f.rec.State().Volumes.Get(string(v.Address)); has.Path != v.Path || has.Host != v.Host {
+			f.t.Errorf("the record has %s on %s, want %s on %s", has.Path, has.Host, v.Path, v.Host)
 		}
 	}
 }
@@ -291,37 +284,37 @@ func (l *lab) chooseFiles(all ...*state.Volume) {
 // takeover can't tell that from a label which was left behind. Nor can it if the label is damaged.
 func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
 	tier.Of(t, tier.CI)
-	restore := func(l *lab) { l.do(restoreDataBackup) }
-	revert := func(l *lab) { l.do(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}) }
-	moveTo := func(host spec.Address) func(*lab) { return func(l *lab) { l.spec.Instances[0].Host = host } }
+	restore := func(f *fleet) { f.do(restoreDataBackup) }
+	revert := func(f *fleet) { f.do(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm"}) }
+	moveTo := func(host spec.Address) func(*fleet) { return func(f *fleet) { f.spec.Instances[0].Host = host } }
 	for _, fault := range []string{"none", "gone host", "damaged label"} {
 		t.Run(fault, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				withVolumeBackups(l)
-				l.applyEach(restore, moveTo("host.kvm2"))
-				archive := l.rec.State()
-				l.applyEach(moveTo("host.kvm1"), revert, func(l *lab) { l.wantInstances(0) })
-				want, _ := l.rec.State().Volumes.Get("volume.data[0]")
-				l.kill()
+			inFleet(t, func(t *testing.T, f *fleet) {
+				withVolumeBackups(f)
+				f.applyEach(restore, moveTo("host.kvm2"))
+				archive := f.rec.State()
+				f.applyEach(moveTo("host.kvm1"), revert, func(f *fleet) { f.wantInstances(0) })
+				want, _ := f.rec.State().Volumes.Get("volume.data[0]")
+				f.kill()
 				switch fault {
 				case "gone host":
-					l.world.SetCondition("kvm2", sim.Down)
+					f.world.SetCondition("kvm2", sim.Down)
 				case "damaged label":
-					l.must(l.world.OpenDirect("kvm1").UploadVolume(t.Context(), disk.HostPool(want.Pool),
-						operation.VolumeLabel(l.rec.State(), want).Name(), strings.NewReader("novaplan"), 8, nil))
+					f.must(f.world.OpenDirect("kvm1").UploadVolume(t.Context(), disk.HostPool(want.Pool),
+						operation.VolumeLabel(f.rec.State(), want).Name(), strings.NewReader("novaplan"), 8, nil))
 				}
-				l.restore(archive)
-				notes := strings.Join(l.takeover("host.kvm2"), "\n")
-				has, _ := l.rec.State().Volumes.Get("volume.data[0]")
+				f.restore(archive)
+				notes := strings.Join(f.takeover("host.kvm2"), "\n")
+				has, _ := f.rec.State().Volumes.Get("volume.data[0]")
 				isNamed := fault != "none" && strings.Contains(notes, "can't tell") && strings.Contains(notes, path.Base(want.Path))
 				if has.Path != want.Path && !isNamed {
 					t.Errorf("the record has %s, want %s\n%s", has.Path, want.Path, notes)
 				}
 				for range 9 {
 					time.Sleep(25 * time.Hour)
-					_ = l.c.Housekeeping(t.Context()) // It fails while a host is down.
+					_ = f.c.Housekeeping(t.Context()) // It fails while a host is down.
 				}
-				if !l.hasFile(want.Path) {
+				if !f.hasFile(want.Path) {
 					t.Errorf("the volume's file %s is deleted", want.Path)
 				}
 			})
@@ -331,30 +324,30 @@ func TestArchiveOlderThanTheRevertOfAVolume(t *testing.T) {
 
 // A drain has made the replica's files the volumes', and the restore of the archive puts those files into the trash.
 func TestArchiveOlderThanAVolumesMoveOntoItsReplica(t *testing.T) {
-	setup := func(l *lab) {
-		l.world.UseExactMarks()
-		l.wantInstances(1)
-		l.volumes(1024, 0, 0)
-		l.applyOnFirst()
-		l.spec.Instances[0].Replica = &spec.Replica{Interval: time.Minute}
-		l.apply()
-		partnerLab{lab: l}.runRound()
+	setup := func(f *fleet) {
+		f.world.UseExactMarks()
+		f.wantInstances(1)
+		f.volumes(1024, 0, 0)
+		f.applyOnFirst()
+		f.spec.Instances[0].Replica = &spec.Replica{Interval: time.Minute}
+		f.apply()
+		partnerFleet{fleet: f}.runRound()
 	}
-	inFailoverLab(t, setup, func(l *lab, _, _ []sim.Data) {
-		archive := l.rec.State()
-		partnerLab{lab: l}.swapHosts()
-		partnerLab{lab: l}.runRound()
-		l.applyEach(func(l *lab) { l.wantInstances(0) })
-		volumes := l.rec.State().Volumes
-		l.kill()
-		l.restore(archive)
-		notes := strings.Join(l.takeover(), "\n")
-		l.apply()
-		l.passDays(9)
+	inFailoverFleet(t, setup, func(f *fleet, _, _ []sim.Data) {
+		archive := f.rec.State()
+		partnerFleet{fleet: f}.swapHosts()
+		partnerFleet{fleet: f}.runRound()
+		f.applyEach(func(f *fleet) { f.wantInstances(0) })
+		volumes := f.rec.State().Volumes
+		f.kill()
+		f.restore(archive)
+		notes := strings.Join(f.takeover(), "\n")
+		f.apply()
+		f.passDays(9)
 		for address, want := range volumes.All() {
-			has, _ := l.rec.State().Volumes.Get(address)
-			if has.Path != want.Path || !l.hasFile(want.Path) {
-				l.t.Errorf("the record has %s, want %s among %q\n%s", has.Path, want.Path, l.filesOn("kvm2"), notes)
+			has, _ := f.rec.State().Volumes.Get(address)
+			if has.Path != want.Path || !f.hasFile(want.Path) {
+				f.t.Errorf("the record has %s, want %s among %q\n%s", has.Path, want.Path, f.filesOn("kvm2"), notes)
 			}
 		}
 	})
@@ -362,23 +355,23 @@ func TestArchiveOlderThanAVolumesMoveOntoItsReplica(t *testing.T) {
 
 func TestArchiveOlderThanTheEndOfAGuestThatBootsFromAVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := labWithAVolume(t, func(l *lab) { l.wantInstances(0) })
-		defer func() { l.kill() }()
-		addGuest := func(l *lab) {
-			l.wantInstances(1)
-			l.spec.Instances[0].Image = ""
-			l.spec.Instances[0].Attach = []spec.Attach{{Volume: "volume.data[0]", Boot: true}}
+		f := fleetWithAVolume(t, func(f *fleet) { f.wantInstances(0) })
+		defer func() { f.kill() }()
+		addGuest := func(f *fleet) {
+			f.wantInstances(1)
+			f.spec.Instances[0].Image = ""
+			f.spec.Instances[0].Attach = []spec.Attach{{Volume: "volume.data[0]", Boot: true}}
 		}
-		l.applyEach(addGuest)
-		old := l.rec.State()
-		l.applyEach(func(l *lab) { l.spec.Volumes[0].Pool = "pool.other" }, func(l *lab) { l.wantInstances(0) })
-		want, _ := l.rec.State().Volumes.Get("volume.data[0]")
-		l.kill()
-		l.restore(old)
-		l.takeover()
-		l.apply()
-		l.applyEach(addGuest)
-		if disks := l.only().AttachedVolumes(); len(disks) != 1 || disks[0].Path != want.Path {
+		f.applyEach(addGuest)
+		old := f.rec.State()
+		f.applyEach(func(f *fleet) { f.spec.Volumes[0].Pool = "pool.other" }, func(f *fleet) { f.wantInstances(0) })
+		want, _ := f.rec.State().Volumes.Get("volume.data[0]")
+		f.kill()
+		f.restore(old)
+		f.takeover()
+		f.apply()
+		f.applyEach(addGuest)
+		if disks := f.only().AttachedVolumes(); len(disks) != 1 || disks[0].Path != want.Path {
 			t.Errorf("the next guest has %+v, want %s", disks, want.Path)
 		}
 	})

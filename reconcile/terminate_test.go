@@ -19,14 +19,14 @@ func TestTerminationOfAGuestThatStartsMeanwhile(t *testing.T) {
 		"while the controller is held up": {"shutdown", time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				l.wantInstances(1)
-				l.spec.Instances[0].State = spec.Stopped
-				l.apply()
-				in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-				host := l.world.OpenDirect(in.Host.Short())
-				l.kill()
-				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				f.wantInstances(1)
+				f.spec.Instances[0].State = spec.Stopped
+				f.apply()
+				in, _ := f.rec.State().Instances.Get("instance.vm[0]")
+				host := f.world.OpenDirect(in.Host.Short())
+				f.kill()
+				f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					switch {
 					case op.Action != state.Terminate || step != c.step:
 					case when == operation.Before:
@@ -34,16 +34,16 @@ func TestTerminationOfAGuestThatStartsMeanwhile(t *testing.T) {
 						if err := host.StartDomain(t.Context(), in.UUID); err != nil {
 							t.Error(err)
 						}
-					case l.runningTotal() > 0:
+					case f.runningTotal() > 0:
 						t.Errorf("it still runs after the step %s", step)
 					}
 				}
-				l.startController()
-				l.wantInstances(0)
-				l.apply()
+				f.startController()
+				f.wantInstances(0)
+				f.apply()
 				left, err := host.ListDomains(t.Context())
-				if err != nil || len(left)+l.rec.State().Instances.Len() > 0 {
-					t.Errorf("left are %v, %v\n%s", left, err, l.dump())
+				if err != nil || len(left)+f.rec.State().Instances.Len() > 0 {
+					t.Errorf("left are %v, %v\n%s", left, err, f.dump())
 				}
 			})
 		})

@@ -3,7 +3,6 @@ package reconcile_test
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,54 +15,31 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func (l *lab) tpm() { l.spec.Images[0].Properties = map[string]string{"hw_tpm_version": "2.0"} }
-
-// tpms returns the states of the guests' TPMs on powered hosts, by UUID.
-func (l *lab) tpms() map[string]string {
-	all := map[string]string{}
-	for _, d := range l.world.Truth().Domains {
-		if d.TPM != "" && !l.fenced(d.Host) {
-			all[d.UUID] = d.TPM
-		}
-	}
-	return all
-}
-
-// checkTPMsKept checks that each TPM's state descends from the one that it had.
-func (l *lab) checkTPMsKept(before map[string]string) {
-	l.t.Helper()
-	for _, in := range l.rec.State().Instances.All() {
-		if is, was := l.tpms()[in.UUID], before[in.UUID]; !strings.HasPrefix(is, was) {
-			l.t.Errorf("the TPM of %s has %q, and had %q", in.UUID, is, was)
-		}
-	}
-}
-
 // TestTPMStaysWithItsGuest takes a guest through each kind of operation in turn.
 func TestTPMStaysWithItsGuest(t *testing.T) {
-	asked := func(a plan.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
-	power := func(p spec.Power) func(*lab) { return func(l *lab) { l.setPower(p) } }
+	asked := func(a plan.Ask) func(*fleet) { a.Instance = "instance.vm"; return ask(a) }
+	power := func(p spec.Power) func(*fleet) { return func(f *fleet) { f.setPower(p) } }
 	cold := asked(plan.Ask{Action: plan.AskMigrate, Cold: true})
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, shared)
-			l.startController()
-			defer l.kill()
-			l.tpm()
-			l.wantInstances(1)
-			l.apply()
-			for i, change := range []func(*lab){
-				cold, cold, asked(plan.Ask{Action: plan.AskMigrate}), (*lab).loseDomains,
-				func(l *lab) { l.spec.Images[0].Properties = nil },
-				asked(plan.Ask{Action: plan.AskReboot, Hard: true}), (*lab).newImage,
+			f := newFleet(t, 2, shared)
+			f.startController()
+			defer f.kill()
+			f.tpm()
+			f.wantInstances(1)
+			f.apply()
+			for i, change := range []func(*fleet){
+				cold, cold, asked(plan.Ask{Action: plan.AskMigrate}), (*fleet).loseDomains,
+				func(f *fleet) { f.spec.Images[0].Properties = nil },
+				asked(plan.Ask{Action: plan.AskReboot, Hard: true}), (*fleet).newImage,
 				power(spec.Rescued), power(spec.Running), power(spec.Stopped), cold, power(spec.Running),
-				(*lab).growRevertibly, asked(plan.Ask{Action: plan.AskRevert}),
+				(*fleet).growRevertibly, asked(plan.Ask{Action: plan.AskRevert}),
 			} {
-				before := l.tpms()
-				change(l)
-				l.apply()
-				if l.checkTPMsKept(before); t.Failed() || len(before) != 1 {
-					t.Fatalf("change %d began with %q\n%s", i, before, l.dump())
+				before := f.tpms()
+				change(f)
+				f.apply()
+				if f.checkTPMsKept(before); t.Failed() || len(before) != 1 {
+					t.Fatalf("change %d began with %q\n%s", i, before, f.dump())
 				}
 			}
 		})
@@ -72,22 +48,22 @@ func TestTPMStaysWithItsGuest(t *testing.T) {
 
 // The host of the second set of images has the state from the guest's earlier stay.
 func TestTPMOfAGuestThatIsUnshelvedFromItsReplica(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.spec.Hosts = l.spec.Hosts[:2]
-		l.tpm()
-		l.wantInstances(1)
-		l.applyOnFirst()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.spec.Hosts = f.spec.Hosts[:2]
+		f.tpm()
+		f.wantInstances(1)
+		f.applyOnFirst()
 		for range 2 {
-			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
+			f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true})
 		}
-		before := l.tpms()
-		l.setPower(spec.Shelved)
-		l.apply()
-		l.killHost(1)
-		l.setPower(spec.Running)
-		l.apply()
-		if l.checkTPMsKept(before); l.only().Host != "host.kvm2" {
-			t.Errorf("it is on %s\n%s", l.only().Host, l.dump())
+		before := f.tpms()
+		f.setPower(spec.Shelved)
+		f.apply()
+		f.killHost(1)
+		f.setPower(spec.Running)
+		f.apply()
+		if f.checkTPMsKept(before); f.only().Host != "host.kvm2" {
+			t.Errorf("it is on %s\n%s", f.only().Host, f.dump())
 		}
 	})
 }
@@ -95,130 +71,118 @@ func TestTPMOfAGuestThatIsUnshelvedFromItsReplica(t *testing.T) {
 // The guest runs for a while before its undelete is given up, and its disks keep what it wrote then.
 func TestTPMInAnUndoneUndelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		cut := sync.OnceFunc(func() { l.world.SetCondition("kvm1", sim.Cut) })
-		l.opts.Trace = func(op state.Operation, step string, _ operation.TracePoint) {
+		f := newFleet(t, 2, true)
+		cut := sync.OnceFunc(func() { f.world.SetCondition("kvm1", sim.Cut) })
+		f.opts.Trace = func(op state.Operation, step string, _ operation.TracePoint) {
 			if op.Kind == state.Undelete && step == "verify" {
 				cut()
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.tpm()
-		l.setMode(2, spec.ModeDrain)
-		l.wantInstances(1)
-		l.apply()
-		first := l.tpms()
-		l.wantInstances(0)
-		l.apply()
+		f.startController()
+		defer f.kill()
+		f.tpm()
+		f.setMode(2, spec.ModeDrain)
+		f.wantInstances(1)
+		f.apply()
+		first := f.tpms()
+		f.wantInstances(0)
+		f.apply()
 		time.Sleep(time.Minute)
 
-		l.wantInstances(1)
-		l.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm[0]"}}
-		l.approve()
+		f.wantInstances(1)
+		f.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm[0]"}}
+		f.approve()
 		time.Sleep(5 * time.Minute)
-		ran := l.tpms()
-		l.world.SetCondition("kvm1", sim.Up)
-		if time.Sleep(5 * time.Minute); maps.Equal(ran, first) || l.rec.State().Instances.Len() > 0 {
-			t.Fatalf("it ran with %q, and must be in the trash again\n%s", ran, l.dump())
+		ran := f.tpms()
+		f.world.SetCondition("kvm1", sim.Up)
+		if time.Sleep(5 * time.Minute); maps.Equal(ran, first) || f.rec.State().Instances.Len() > 0 {
+			t.Fatalf("it ran with %q, and must be in the trash again\n%s", ran, f.dump())
 		}
 
-		l.setMode(1, spec.ModeDrain) // The file with the state is still there.
-		l.setMode(2, spec.ModeActive)
-		l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
-		if l.checkTPMsKept(ran); l.runningTotal() != 1 {
-			t.Error(l.dump())
+		f.setMode(1, spec.ModeDrain) // The file with the state is still there.
+		f.setMode(2, spec.ModeActive)
+		f.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
+		if f.checkTPMsKept(ran); f.runningTotal() != 1 {
+			t.Error(f.dump())
 		}
 	})
 }
 
 // The host on which the guest was terminated still has the state of that time.
 func TestTPMOfAnUndoneUndeleteReplacesThatOfTheFirstHost(t *testing.T) {
-	withWindows(t, func(t *testing.T, l *lab) {
-		ran := l.beginUndeleteOnSecondHost()
+	withWindows(t, func(t *testing.T, f *fleet) {
+		ran := f.beginUndeleteOnSecondHost()
 		time.Sleep(5 * time.Minute)
-		l.world.SetCondition("kvm2", sim.Up)
+		f.world.SetCondition("kvm2", sim.Up)
 		time.Sleep(5 * time.Minute)
-		l.undeleteOnFirstHost(spec.ModeDrain)
-		l.checkTPMsKept(ran)
+		f.undeleteOnFirstHost(spec.ModeDrain)
+		f.checkTPMsKept(ran)
 	})
 }
 
 func TestTPMOfAHostThatDiesDuringAnUndeleteIsKept(t *testing.T) {
-	withWindows(t, func(t *testing.T, l *lab) {
-		ran := l.beginUndeleteOnSecondHost()
-		l.world.SetCondition("kvm2", sim.Down)
+	withWindows(t, func(t *testing.T, f *fleet) {
+		ran := f.beginUndeleteOnSecondHost()
+		f.world.SetCondition("kvm2", sim.Down)
 		time.Sleep(10 * time.Minute)
-		l.setMode(2, spec.ModeFenced)
-		l.approve()
+		f.setMode(2, spec.ModeFenced)
+		f.approve()
 		time.Sleep(10 * time.Minute)
-		l.undeleteOnFirstHost(spec.ModeFenced)
+		f.undeleteOnFirstHost(spec.ModeFenced)
 
-		l.world.SetCondition("kvm2", sim.Up)
-		l.setMode(2, spec.ModeActive)
-		l.apply()
-		l.must(l.c.Housekeeping(t.Context()))
-		l.takeNewerFirmware()
-		l.checkTPMsKept(ran)
+		f.world.SetCondition("kvm2", sim.Up)
+		f.setMode(2, spec.ModeActive)
+		f.apply()
+		f.must(f.c.Housekeeping(t.Context()))
+		f.takeNewerFirmware()
+		f.checkTPMsKept(ran)
 	})
 }
 
 func TestTPMThatAnUndoneUndeleteCannotReadIsKept(t *testing.T) {
-	withWindows(t, func(t *testing.T, l *lab) {
-		ran := l.beginUndeleteOnSecondHost()
-		mend := l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "ReadTPM"})
+	withWindows(t, func(t *testing.T, f *fleet) {
+		ran := f.beginUndeleteOnSecondHost()
+		mend := f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "ReadTPM"})
 		time.Sleep(5 * time.Minute)
-		l.world.SetCondition("kvm2", sim.Up)
+		f.world.SetCondition("kvm2", sim.Up)
 		time.Sleep(5 * time.Minute)
 		mend()
-		if aside := l.rec.State().AllFirmware(slices.Collect(maps.Keys(ran))[0], state.FirmwareAside); len(aside) > 0 {
+		if aside := f.rec.State().AllFirmware(slices.Collect(maps.Keys(ran))[0], state.FirmwareAside); len(aside) > 0 {
 			t.Errorf("the earlier state is offered as %s", aside[0].Name)
 		}
-		l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
-		l.takeNewerFirmware()
-		l.checkTPMsKept(ran)
+		f.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
+		f.takeNewerFirmware()
+		f.checkTPMsKept(ran)
 	})
-}
-
-// takeNewerFirmware gives the only guest the copy that was salvaged from a host.
-func (l *lab) takeNewerFirmware() {
-	l.t.Helper()
-	for _, f := range l.rec.State().AllFirmware(l.only().UUID, state.FirmwareAside) {
-		if f.Newer {
-			l.do(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm", Name: f.Name})
-			return
-		}
-	}
-	l.t.Fatalf("no newer copy is set aside\n%s", l.dump())
 }
 
 // beginUndeleteOnSecondHost terminates the only guest, and returns its TPM's state once it runs again on kvm2. That
 // host is cut off before it has answered.
-func (l *lab) beginUndeleteOnSecondHost() map[string]string {
-	l.wantInstances(0)
-	l.setMode(1, spec.ModeDrain)
-	l.apply()
-	l.wantInstances(1)
-	l.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm[0]"}}
-	l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: 5 * time.Second, Times: 1})
-	l.approve()
+func (f *fleet) beginUndeleteOnSecondHost() map[string]string {
+	f.wantInstances(0)
+	f.setMode(1, spec.ModeDrain)
+	f.apply()
+	f.wantInstances(1)
+	f.asks = []plan.Ask{{Action: plan.AskUndelete, Instance: "instance.vm[0]"}}
+	f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: 5 * time.Second, Times: 1})
+	f.approve()
 	time.Sleep(2 * time.Second)
-	l.world.SetCondition("kvm2", sim.Cut)
+	f.world.SetCondition("kvm2", sim.Cut)
 	time.Sleep(10 * time.Second)
-	l.asks = nil
-	if l.runningTotal() != 1 {
-		l.t.Fatal(l.dump())
+	f.asks = nil
+	if f.runningTotal() != 1 {
+		f.t.Fatal(f.dump())
 	}
-	return l.tpms()
+	return f.tpms()
 }
 
 // undeleteOnFirstHost brings the guest back from the trash, with kvm2 in a mode that takes no guests.
-func (l *lab) undeleteOnFirstHost(second spec.Mode) {
-	l.setMode(1, spec.ModeActive)
-	l.setMode(2, second)
-	l.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
-	if l.only().Host != "host.kvm1" || l.runningTotal() != 1 {
-		l.t.Fatal(l.dump())
+func (f *fleet) undeleteOnFirstHost(second spec.Mode) {
+	f.setMode(1, spec.ModeActive)
+	f.setMode(2, second)
+	f.do(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm[0]"})
+	if f.only().Host != "host.kvm1" || f.runningTotal() != 1 {
+		f.t.Fatal(f.dump())
 	}
 }
 
@@ -226,27 +190,27 @@ func (l *lab) undeleteOnFirstHost(second spec.Mode) {
 func TestTPMInARevertedMigration(t *testing.T) {
 	for _, c := range []struct{ shared, dead bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, c.shared)
-			l.useKey(nil)
-			l.startController()
-			defer l.kill()
-			l.tpm()
-			l.wantInstances(1)
-			l.applyOnFirst()
-			want := l.tpms()
-			if l.migrateRevertibly(); c.dead {
-				l.killHost(2)
-				l.apply()
+			f := newFleet(t, 2, c.shared)
+			f.useKey(nil)
+			f.startController()
+			defer f.kill()
+			f.tpm()
+			f.wantInstances(1)
+			f.applyOnFirst()
+			want := f.tpms()
+			if f.migrateRevertibly(); c.dead {
+				f.killHost(2)
+				f.apply()
 			} else {
-				want = l.tpms()
+				want = f.tpms()
 			}
 			if c.dead && c.shared {
-				l.checkAskRefused(revertAll, "the state of its TPM is on the fenced host")
+				f.checkAskRefused(revertAll, "the state of its TPM is on the fenced host")
 				return
 			}
-			l.do(revertAll)
-			if l.checkTPMsKept(want); len(want) != 1 || l.only().Host != "host.kvm1" {
-				t.Errorf("%+v: it had %q\n%s", c, want, l.dump())
+			f.do(revertAll)
+			if f.checkTPMsKept(want); len(want) != 1 || f.only().Host != "host.kvm1" {
+				t.Errorf("%+v: it had %q\n%s", c, want, f.dump())
 			}
 		})
 	}
@@ -254,38 +218,38 @@ func TestTPMInARevertedMigration(t *testing.T) {
 
 // Older releases ignored the property, so their guests have such images and hosts.
 func TestTPMOfAnImageLeavesExistingGuestsAlone(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.spec.Instances[0].Properties = map[string]string{"os_type": "linux"}
-		l.spec.Hosts[1].Capabilities = map[string]string{"unsupported_properties": "hw_tpm_version=2.0"}
-		l.applyOnFirst()
-		l.tpm()
-		if ops := l.plan().Operations; len(ops) > 0 {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.spec.Instances[0].Properties = map[string]string{"os_type": "linux"}
+		f.spec.Hosts[1].Capabilities = map[string]string{"unsupported_properties": "hw_tpm_version=2.0"}
+		f.applyOnFirst()
+		f.tpm()
+		if ops := f.plan().Operations; len(ops) > 0 {
 			t.Errorf("it needs the operations %+v", ops)
 		}
-		l.apply()
+		f.apply()
 		for _, to := range []spec.Address{"host.kvm2", "host.kvm1"} {
-			l.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Host: to})
-			if in := l.only(); in.Host != to || !in.TPM().IsZero() {
+			f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Host: to})
+			if in := f.only(); in.Host != to || !in.TPM().IsZero() {
 				t.Fatalf("it is on %s with the TPM %s", in.Host, in.TPM())
 			}
 		}
-		l.newImage()
-		if l.apply(); l.only().TPM().IsZero() {
+		f.newImage()
+		if f.apply(); f.only().TPM().IsZero() {
 			t.Error("a rebuild gave it no TPM")
 		}
 	})
 }
 
 func TestRequestedRebuildBootsWithTheImagesTPM(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.apply()
-		l.tpm()
-		l.apply()
-		l.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})
-		if l.checkPlanEmpty(); l.only().TPM().IsZero() || len(l.tpms()) != 1 {
-			t.Errorf("it has the TPM %s, with the states %q", l.only().TPM(), l.tpms())
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.apply()
+		f.tpm()
+		f.apply()
+		f.do(plan.Ask{Action: plan.AskRebuild, Instance: "instance.vm"})
+		if f.checkPlanEmpty(); f.only().TPM().IsZero() || len(f.tpms()) != 1 {
+			t.Errorf("it has the TPM %s, with the states %q", f.only().TPM(), f.tpms())
 		}
 	})
 }

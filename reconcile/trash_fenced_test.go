@@ -10,31 +10,31 @@ import (
 
 // A repair takes longer than the retention. Meanwhile the expired swap disk is no reason to give up the host.
 func TestNewerDisksOutlastUnfence(t *testing.T) {
-	withSwap := func(l *lab) { l.spec.Flavors[0].Swap = 64 }
-	for name, tt := range map[string]struct{ setup, bringBack func(*lab) }{
-		"failover": {func(l *lab) { withSwap(l); replicatedOnFirst(l) }, func(l *lab) { l.apply() }},
+	withSwap := func(f *fleet) { f.spec.Flavors[0].Swap = 64 }
+	for name, tt := range map[string]struct{ setup, bringBack func(*fleet) }{
+		"failover": {func(f *fleet) { withSwap(f); replicatedOnFirst(f) }, func(f *fleet) { f.apply() }},
 		"restore": {
-			func(l *lab) { withSwap(l); managedOnFirst(l); l.do(backUp); l.writeAll(2) },
-			func(l *lab) { l.do(restoreLatest) },
+			func(f *fleet) { withSwap(f); managedOnFirst(f); f.do(backUp); f.writeAll(2) },
+			func(f *fleet) { f.do(restoreLatest) },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inFailoverLab(t, tt.setup, func(l *lab, _, newest []sim.Data) {
+			inFailoverFleet(t, tt.setup, func(f *fleet, _, newest []sim.Data) {
 				byHand := planner.FenceRequest{Host: "host.kvm1", ByHand: true}
-				l.world.SetCondition("kvm1", sim.Down)
+				f.world.SetCondition("kvm1", sim.Down)
 				time.Sleep(5 * time.Minute)
-				l.must(l.c.Fence(l.t.Context(), byHand))
-				tt.bringBack(l)
-				l.passDays(3)
+				f.must(f.c.Fence(f.t.Context(), byHand))
+				tt.bringBack(f)
+				f.passDays(3)
 
-				l.world.SetCondition("kvm1", sim.Up)
-				l.must(l.c.Unfence(l.t.Context(), byHand))
+				f.world.SetCondition("kvm1", sim.Up)
+				f.must(f.c.Unfence(f.t.Context(), byHand))
 				time.Sleep(10 * time.Minute)
-				l.apply()
-				l.must(l.c.Housekeeping(l.t.Context()))
-				l.do(revertLatest)
-				if root := l.readAll()[0]; root != newest[0] { // The next disk is the swap, which is made anew.
-					l.t.Errorf("after the revert, the root disk has %v, want %v", root, newest[0])
+				f.apply()
+				f.must(f.c.Housekeeping(f.t.Context()))
+				f.do(revertLatest)
+				if root := f.readAll()[0]; root != newest[0] { // The next disk is the swap, which is made anew.
+					f.t.Errorf("after the revert, the root disk has %v, want %v", root, newest[0])
 				}
 			})
 		})
@@ -42,13 +42,13 @@ func TestNewerDisksOutlastUnfence(t *testing.T) {
 }
 
 func TestExpiredReplicaWaitsQuietlyForItsFencedHost(t *testing.T) {
-	inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
-		l.killHost(2)
-		l.spec.Instances[0].Replica, l.spec.Instances[0].OnHostLoss = nil, ""
-		l.apply()
-		l.passDays(2)
-		if l.rec.State().Trash.Len() == 0 {
-			l.t.Error("the trash has forgotten the replica")
+	inFailoverFleet(t, replicatedOnFirst, func(f *fleet, _, _ []sim.Data) {
+		f.killHost(2)
+		f.spec.Instances[0].Replica, f.spec.Instances[0].OnHostLoss = nil, ""
+		f.apply()
+		f.passDays(2)
+		if f.rec.State().Trash.Len() == 0 {
+			f.t.Error("the trash has forgotten the replica")
 		}
 	})
 }

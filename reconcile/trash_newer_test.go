@@ -2,13 +2,11 @@ package reconcile_test
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -16,73 +14,58 @@ import (
 )
 
 // hostLoss is a way in which a guest goes on without the disks of its dead host.
-type hostLoss struct{ setup, bringBack func(*lab) }
+type hostLoss struct{ setup, bringBack func(*fleet) }
 
 func hostLosses() map[string]hostLoss {
-	apply := func(l *lab) { l.apply() }
+	apply := func(f *fleet) { f.apply() }
 	return map[string]hostLoss{
 		"failover":   {replicatedOnFirst, apply},
 		"adopted":    {adoptedAndReplicated, apply},
-		"with a TPM": {func(l *lab) { l.tpm(); replicatedOnFirst(l) }, apply},
+		"with a TPM": {func(f *fleet) { f.tpm(); replicatedOnFirst(f) }, apply},
 		"restore": {
-			func(l *lab) { managedOnFirst(l); l.do(backUp); l.writeAll(2) }, func(l *lab) { l.do(restoreLatest) },
+			func(f *fleet) { managedOnFirst(f); f.do(backUp); f.writeAll(2) }, func(f *fleet) { f.do(restoreLatest) },
 		},
 	}
 }
 
 // A block with on_host_loss = "rebuild" has given its data up, so nobody is asked. The trash keeps it as after any rebuild.
 func TestRebuildElsewhereCanBeReverted(t *testing.T) {
-	inFailoverLab(t, func(l *lab) {
-		l.spec.Flavors[0].Ephemeral = 1024
-		l.wantInstances(1)
-		l.expendable()
-		l.applyOnFirst()
-		l.writeAll(2)
-	}, func(l *lab, _, newest []sim.Data) {
-		l.killHost(1)
-		l.apply()
-		l.passDays(3)
-		l.reviveFirst()
-		l.apply()
-		l.expectHeld()
-		l.do(revertLatest)
-		l.checkSees("after the revert", newest)
+	inFailoverFleet(t, func(f *fleet) {
+		f.spec.Flavors[0].Ephemeral = 1024
+		f.wantInstances(1)
+		f.expendable()
+		f.applyOnFirst()
+		f.writeAll(2)
+	}, func(f *fleet, _, newest []sim.Data) {
+		f.killHost(1)
+		f.apply()
+		f.passDays(3)
+		f.reviveFirst()
+		f.apply()
+		f.expectHeld()
+		f.do(revertLatest)
+		f.checkSees("after the revert", newest)
 	})
 }
 
 // afterHostLoss runs a test once the dead host is back for a week. newest is what the guest had written there.
-func afterHostLoss(t *testing.T, loss hostLoss, test func(l *lab, newest []sim.Data)) {
-	inFailoverLab(t, loss.setup, func(l *lab, _, newest []sim.Data) {
-		l.killHost(1)
-		loss.bringBack(l)
-		l.expectHeld("once kvm1 is back")
-		l.reviveFirst()
-		l.apply()
-		l.passDays(7)
-		l.expectHeld("goes back to them")
-		test(l, newest)
+func afterHostLoss(t *testing.T, loss hostLoss, test func(f *fleet, newest []sim.Data)) {
+	inFailoverFleet(t, loss.setup, func(f *fleet, _, newest []sim.Data) {
+		f.killHost(1)
+		loss.bringBack(f)
+		f.expectHeld("once kvm1 is back")
+		f.reviveFirst()
+		f.apply()
+		f.passDays(7)
+		f.expectHeld("goes back to them")
+		test(f, newest)
 	})
 }
 
-// expectHeld checks the remedies of the items about held disks, and returns the names of their entries.
-func (l *lab) expectHeld(remedies ...string) (names []string) {
-	l.t.Helper()
-	var got []string
-	for _, item := range attention.Find(attention.Input{State: l.rec.State(), Now: time.Now()}).Items {
-		if item.Kind == attention.CopyHeld {
-			got, names = append(got, item.Remedy), append(names, item.Detail)
-		}
-	}
-	if !slices.EqualFunc(got, remedies, strings.Contains) {
-		l.t.Fatalf("the held disks have the remedies %q, want %q\n%s", got, remedies, l.dump())
-	}
-	return names
-}
-
 // restoreBeside copies the only held disks into a new guest with the first one's kinds of disks, and returns its data.
-func (l *lab) restoreBeside() (all []sim.Data) {
-	l.t.Helper()
-	source := l.rec.State().TrashAsSnapshots()[l.expectHeld("-trash")[0]]
+func (f *fleet) restoreBeside() (all []sim.Data) {
+	f.t.Helper()
+	source := f.rec.State().TrashAsSnapshots()[f.expectHeld("-trash")[0]]
 	twin := spec.Instance{
 		Address: "instance.twin", Name: "twin", Flavor: "flavor.small", Image: "image.debian", Pool: "pool.vms",
 		State: spec.Running, ShutdownTimeout: time.Minute,
@@ -90,19 +73,19 @@ func (l *lab) restoreBeside() (all []sim.Data) {
 	for n, p := range source.Parts {
 		if p.Of.Name != "root" && p.Of.Name != "ephemeral" {
 			a := spec.NewAddress("volume", "twin"+state.DeclaredVolumeSuffix(n))
-			l.spec.Volumes = append(l.spec.Volumes,
+			f.spec.Volumes = append(f.spec.Volumes,
 				spec.Volume{Address: a, Name: a.Label(), Size: spec.MiB(p.Disk.MiB()), Pool: "pool.vms"})
 			twin.Attach = append(twin.Attach, spec.Attach{Volume: a})
 		}
 	}
-	l.spec.Instances = append(l.spec.Instances, twin)
+	f.spec.Instances = append(f.spec.Instances, twin)
 	time.Sleep(time.Second)
-	l.apply()
-	l.do(plan.Ask{Action: plan.AskRestore, Instance: twin.Address, Snapshot: string(source.Address)})
-	in, _ := l.rec.State().Instances.Get(string(twin.Address))
+	f.apply()
+	f.do(plan.Ask{Action: plan.AskRestore, Instance: twin.Address, Snapshot: string(source.Address)})
+	in, _ := f.rec.State().Instances.Get(string(twin.Address))
 	for _, d := range in.BackedUpDisks() {
-		data, err := l.world.ReadFile(l.hostName(in.Host), d.Path)
-		l.must(err)
+		data, err := f.world.ReadFile(f.hostName(in.Host), d.Path)
+		f.must(err)
 		all = append(all, data)
 	}
 	return all
@@ -112,27 +95,27 @@ func TestNewerDisksWaitForADecision(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for name, loss := range hostLosses() {
 		t.Run(name+"/revert", func(t *testing.T) {
-			afterHostLoss(t, loss, func(l *lab, newest []sim.Data) {
-				l.do(revertLatest)
-				l.checkSees("after the revert", newest)
-				l.expectHeld()
-				l.passDays(2)
-				if files := l.trashedFiles(); len(files) > 0 {
-					l.t.Errorf("the trash keeps %v", files)
+			afterHostLoss(t, loss, func(f *fleet, newest []sim.Data) {
+				f.do(revertLatest)
+				f.checkSees("after the revert", newest)
+				f.expectHeld()
+				f.passDays(2)
+				if files := f.trashedFiles(); len(files) > 0 {
+					f.t.Errorf("the trash keeps %v", files)
 				}
 			})
 		})
 		t.Run(name+"/second guest", func(t *testing.T) {
-			afterHostLoss(t, loss, func(l *lab, newest []sim.Data) {
-				running := l.writeAll(3)
-				if got := l.restoreBeside(); !slices.Equal(got, newest) {
-					l.t.Errorf("the second guest has %v, want %v\n%s", got, newest, l.dump())
+			afterHostLoss(t, loss, func(f *fleet, newest []sim.Data) {
+				running := f.writeAll(3)
+				if got := f.restoreBeside(); !slices.Equal(got, newest) {
+					f.t.Errorf("the second guest has %v, want %v\n%s", got, newest, f.dump())
 				}
-				l.expectHeld()
-				l.must(l.c.Takeover(l.t.Context(), nil, nil, "test"))
-				l.checkPlanEmpty()
-				if got := l.readAll(); !slices.Equal(got, running) || l.runningTotal() != 2 {
-					l.t.Errorf("the first guest has %v, want %v\n%s", got, running, l.dump())
+				f.expectHeld()
+				f.must(f.c.Takeover(f.t.Context(), nil, nil, "test"))
+				f.checkPlanEmpty()
+				if got := f.readAll(); !slices.Equal(got, running) || f.runningTotal() != 2 {
+					f.t.Errorf("the first guest has %v, want %v\n%s", got, running, f.dump())
 				}
 			})
 		})
@@ -154,65 +137,65 @@ func TestSecondGuestGetsTheLayersOfHeldDisks(t *testing.T) {
 func TestSecondGuestIsRefusedADiskBelowAnExternalSnapshot(t *testing.T) {
 	tier.Of(t, tier.CI)
 	loss := hostLosses()["failover"]
-	loss.setup = func(l *lab) {
-		replicatedOnFirst(l)
-		_, err := l.world.SnapshotDisks("kvm1", l.only().UUID, "nightly")
-		l.must(err)
-		l.writeAll(3)
+	loss.setup = func(f *fleet) {
+		replicatedOnFirst(f)
+		_, err := f.world.SnapshotDisks("kvm1", f.only().UUID, "nightly")
+		f.must(err)
+		f.writeAll(3)
 	}
-	afterHostLoss(t, loss, func(l *lab, _ []sim.Data) {
-		l.restoreBeside()
-		l.checkFailedWith(state.Rebuild, "root: ")
-		l.checkFailedWith(state.Rebuild, "is an overlay on its disk")
-		l.expectHeld("-trash")
+	afterHostLoss(t, loss, func(f *fleet, _ []sim.Data) {
+		f.restoreBeside()
+		f.checkFailedWith(state.Rebuild, "root: ")
+		f.checkFailedWith(state.Rebuild, "is an overlay on its disk")
+		f.expectHeld("-trash")
 	})
 }
 
 func TestNewerDisksOutlastTheirGuest(t *testing.T) {
 	tier.Of(t, tier.CI)
-	afterHostLoss(t, hostLosses()["failover"], func(l *lab, newest []sim.Data) {
-		l.renameInstances()
-		l.apply()
-		l.expectHeld("revert 'instance.vm_renamed[0]'")
-		l.spec.Instances, l.spec.Volumes, l.spec.Moved = nil, nil, nil
-		l.apply()
-		l.passDays(40) // Unused images are evicted meanwhile.
-		if got := l.restoreBeside(); !slices.Equal(got, newest) {
-			l.t.Errorf("the new guest has %v, want %v\n%s", got, newest, l.dump())
+	afterHostLoss(t, hostLosses()["failover"], func(f *fleet, newest []sim.Data) {
+		f.renameInstances()
+		f.apply()
+		f.expectHeld("revert 'instance.vm_renamed[0]'")
+		f.spec.Instances, f.spec.Volumes, f.spec.Moved = nil, nil, nil
+		f.apply()
+		f.passDays(40) // Unused images are evicted meanwhile.
+		if got := f.restoreBeside(); !slices.Equal(got, newest) {
+			f.t.Errorf("the new guest has %v, want %v\n%s", got, newest, f.dump())
 		}
 	})
 }
 
 func TestEachFailoverHoldsItsOwnDisks(t *testing.T) {
 	tier.Of(t, tier.CI)
-	afterHostLoss(t, hostLosses()["failover"], func(l *lab, newest []sim.Data) {
-		first := l.expectHeld("-trash")[0]
-		l.nextRound()
-		l.writeAll(3)
-		l.killHost(2)
-		l.apply()
-		l.passDays(2)
-		l.do(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm", Name: first})
-		l.checkSees("after the revert of the first failover", newest)
-		l.expectHeld("once kvm2 is back")
+	afterHostLoss(t, hostLosses()["failover"], func(f *fleet, newest []sim.Data) {
+		first := f.expectHeld("-trash")[0]
+		f.nextRound()
+		f.writeAll(3)
+		f.killHost(2)
+		f.apply()
+		f.passDays(2)
+		f.do(plan.Ask{Action: plan.AskRevert, Instance: "instance.vm", Name: first})
+		f.checkSees("after the revert of the first failover", newest)
+		f.expectHeld("once kvm2 is back")
 	})
 }
 
 func TestNewerDisksOfAGoneHostAreGivenUpByName(t *testing.T) {
 	tier.Of(t, tier.CI)
-	inFailoverLab(t, replicatedOnFirst, func(l *lab, _, _ []sim.Data) {
-		l.killHost(1)
-		l.apply()
-		l.declareFirstGone()
-		l.spec.Hosts = l.spec.Hosts[1:]
-		l.spec.Instances[0].Replica, l.spec.Instances[0].OnHostLoss = nil, ""
-		l.apply()
-		l.passDays(3)
-		l.expectHeld("kvm1 is off for good, so run `novaplan trash delete")
-		_, err := l.purge("default")
-		l.must(err)
-		if files := l.trashedFiles(); len(files) > 0 {
-			l.t.Errorf("the trash keeps %v", files)
+	inFailoverFleet(t, replicatedOnFirst, func(f *fleet, _, _ []sim.Data) {
+		f.killHost(1)
+		f.apply()
+		f.declareFirstGone()
+		f.spec.Hosts = f.spec.Hosts[1:]
+		f.spec.Instances[0].Replica, f.spec.Instances[0].OnHostLoss = nil, ""
+		f.apply()
+		f.passDays(3)
+		f.expectHeld("kvm1 is off for good, so run `novaplan trash delete")
+		_, err := f.purge("default")
+		f.must(err)
+		if files := f.trashedFiles(); len(files) > 0 {
+			f.t.Errorf("the trash keeps %v", files)
 		}
 	})
 }
@@ -223,26 +206,26 @@ func TestUpgradeHoldsWhatDeadHostsHaveLeft(t *testing.T) {
 	for name, days := range map[string]int{"failover": 3, "restore": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, loss := newLab(t, 2, false), hostLosses()[name]
-				l.startController()
-				defer func() { l.kill() }()
-				loss.setup(l)
-				newest := l.readAll()
-				l.killHost(1)
-				loss.bringBack(l)
-				l.passDays(days)
-				l.reviveFirst()
-				l.apply()
-				l.rewriteRecord(func(st *state.State) {
+				f, loss := newFleet(t, 2, false), hostLosses()[name]
+				f.startController()
+				defer func() { f.kill() }()
+				loss.setup(f)
+				newest := f.readAll()
+				f.killHost(1)
+				loss.bringBack(f)
+				f.passDays(days)
+				f.reviveFirst()
+				f.apply()
+				f.rewriteRecord(func(st *state.State) {
 					for _, trash := range st.Trash.All() {
 						trash.Newer = false
 					}
 					st.Level = 13 // Its releases held nothing.
 					*st = st.Raised()
 				})
-				l.passDays(7)
-				if got := l.restoreBeside(); !slices.Equal(got, newest) {
-					t.Errorf("the second guest has %v, want %v\n%s", got, newest, l.dump())
+				f.passDays(7)
+				if got := f.restoreBeside(); !slices.Equal(got, newest) {
+					t.Errorf("the second guest has %v, want %v\n%s", got, newest, f.dump())
 				}
 			})
 		})

@@ -40,36 +40,36 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, false)
-				l.startController()
-				defer func() { l.kill() }()
-				l.wantInstances(1)
-				l.volumes(1024, 0)
-				l.apply()
-				wanted, was := l.copySpec(), c.is(l.rec.State())
-				l.volumes(0)
-				l.apply()
-				l.wantInstances(0)
-				l.apply()
+				f := newFleet(t, 1, false)
+				f.startController()
+				defer func() { f.kill() }()
+				f.wantInstances(1)
+				f.volumes(1024, 0)
+				f.apply()
+				wanted, was := f.copySpec(), c.is(f.rec.State())
+				f.volumes(0)
+				f.apply()
+				f.wantInstances(0)
+				f.apply()
 				time.Sleep(spec.DefaultTrashRetention - time.Minute)
-				l.spec = wanted
+				f.spec = wanted
 				if name == "volume" {
-					l.spec.Instances = nil
+					f.spec.Instances = nil
 				}
-				ask(plan.Ask{Action: plan.AskUndelete, Instance: c.ask})(l)
-				l.approve()
-				l.kill()
+				ask(plan.Ask{Action: plan.AskUndelete, Instance: c.ask})(f)
+				f.approve()
+				f.kill()
 				time.Sleep(time.Hour)
-				l.startController()
-				if err := l.c.Housekeeping(t.Context()); err != nil {
+				f.startController()
+				if err := f.c.Housekeeping(t.Context()); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(time.Minute)
-				l.apply()
-				if is := c.is(l.rec.State()); is != was {
-					t.Errorf("%q is there, want %s back\n%s", is, was, l.dump())
+				f.apply()
+				if is := c.is(f.rec.State()); is != was {
+					t.Errorf("%q is there, want %s back\n%s", is, was, f.dump())
 				}
-				l.checkPlanEmpty()
+				f.checkPlanEmpty()
 			})
 		})
 	}
@@ -79,34 +79,34 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 // returns.
 func TestHostDiesInAnUndelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, true)
+		f := newFleet(t, 1, true)
 		var once sync.Once
-		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Kind == state.Undelete && step == "start" && when == operation.Before {
-				once.Do(func() { l.world.SetCondition("kvm1", sim.Down) })
+				once.Do(func() { f.world.SetCondition("kvm1", sim.Down) })
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		l.wantInstances(0)
-		l.apply()
-		l.wantInstances(1)
-		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
-		l.approve()
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		f.wantInstances(0)
+		f.apply()
+		f.wantInstances(1)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(f)
+		f.approve()
 		time.Sleep(time.Minute)
-		l.wantInstances(0)
-		l.setMode(1, spec.ModeFenced)
-		l.apply()
-		l.world.SetCondition("kvm1", sim.Up)
-		l.setMode(1, spec.ModeActive)
-		l.apply()
-		l.passDays(3)
-		if domains := l.world.Truth().Domains; len(domains) > 0 || l.rec.State().Trash.Len() > 0 {
-			t.Errorf("%d domains, %d things in the trash\n%s", len(domains), l.rec.State().Trash.Len(), l.dump())
+		f.wantInstances(0)
+		f.setMode(1, spec.ModeFenced)
+		f.apply()
+		f.world.SetCondition("kvm1", sim.Up)
+		f.setMode(1, spec.ModeActive)
+		f.apply()
+		f.passDays(3)
+		if domains := f.world.Truth().Domains; len(domains) > 0 || f.rec.State().Trash.Len() > 0 {
+			t.Errorf("%d domains, %d things in the trash\n%s", len(domains), f.rec.State().Trash.Len(), f.dump())
 		}
-		l.checkPlanEmpty()
+		f.checkPlanEmpty()
 	})
 }
 
@@ -114,18 +114,18 @@ func TestHostDiesInAnUndelete(t *testing.T) {
 // report the disks missing.
 func TestUndeleteStaysWithItsDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(1)
-		l.apply()
-		l.wantInstances(0)
-		l.apply()
-		l.wantInstances(1)
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
-		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
-		l.apply()
-		if op := l.lastOperation(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") ||
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		f.wantInstances(0)
+		f.apply()
+		f.wantInstances(1)
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(f)
+		f.apply()
+		if op := f.lastOperation(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") ||
 			len(op.Tried) > 0 {
 			t.Errorf("%s after %v: %s", op.Phase, op.Tried, op.Error)
 		}
@@ -135,25 +135,25 @@ func TestUndeleteStaysWithItsDisks(t *testing.T) {
 // TestUndeletedDiskIsOrdinary: an undelete takes its disks out of the trash. A migration right afterwards deletes the
 // source's file before the entry would have expired, and the guest keeps its data.
 func TestUndeletedDiskIsOrdinary(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.applyOnFirst()
-		root, written := l.only().Disks[0].Path, l.writeAll(1)
-		l.wantInstances(0)
-		l.apply()
-		if !slices.Contains(l.trashedFiles(), root) {
-			t.Fatalf("the trash has %v, want %s", l.trashedFiles(), root)
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.applyOnFirst()
+		root, written := f.only().Disks[0].Path, f.writeAll(1)
+		f.wantInstances(0)
+		f.apply()
+		if !slices.Contains(f.trashedFiles(), root) {
+			t.Fatalf("the trash has %v, want %s", f.trashedFiles(), root)
 		}
-		l.wantInstances(1)
-		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(l)
-		l.apply()
-		if files := l.trashedFiles(); len(files) > 0 || l.only().Disks[0].Path != root {
-			t.Fatalf("after the undelete, it has %v, and the trash has %v", l.only().Disks, files)
+		f.wantInstances(1)
+		ask(plan.Ask{Action: plan.AskUndelete, Instance: "instance.vm"})(f)
+		f.apply()
+		if files := f.trashedFiles(); len(files) > 0 || f.only().Disks[0].Path != root {
+			t.Fatalf("after the undelete, it has %v, and the trash has %v", f.only().Disks, files)
 		}
-		l.applyEach(drainFirst)
-		l.checkSees("after the migration", written)
-		if _, err := l.world.ReadFile("kvm1", root); err == nil || l.only().Host == "host.kvm1" {
-			t.Errorf("it is on %s, and reading its old file gives %v", l.only().Host, err)
+		f.applyEach(drainFirst)
+		f.checkSees("after the migration", written)
+		if _, err := f.world.ReadFile("kvm1", root); err == nil || f.only().Host == "host.kvm1" {
+			t.Errorf("it is on %s, and reading its old file gives %v", f.only().Host, err)
 		}
 	})
 }
@@ -166,51 +166,51 @@ func TestReturnWithoutFiles(t *testing.T) {
 	} {
 		t.Run(lost.Kind(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 1, false)
-				l.startController()
-				defer l.kill()
-				l.wantInstances(1)
-				l.volumes(1024, 0)
-				l.apply()
-				wanted := l.copySpec()
-				l.wantInstances(0)
-				l.volumes(0)
-				l.apply()
-				l.loseTrashOf(lost)
-				l.spec = wanted
-				l.apply()
-				op := l.lastOperation(action)
+				f := newFleet(t, 1, false)
+				f.startController()
+				defer f.kill()
+				f.wantInstances(1)
+				f.volumes(1024, 0)
+				f.apply()
+				wanted := f.copySpec()
+				f.wantInstances(0)
+				f.volumes(0)
+				f.apply()
+				f.loseTrashOf(lost)
+				f.spec = wanted
+				f.apply()
+				op := f.lastOperation(action)
 				if op.Kind != state.Undelete || !strings.Contains(op.Error, advise.Command("apply -fresh %s", lost)) {
 					t.Fatalf("%s is %s: %s", op.Kind, op.Phase, op.Error)
 				}
-				l.applyFresh(lost)
-				l.checkVolumes()
-				l.checkPlanEmpty()
+				f.applyFresh(lost)
+				f.checkVolumes()
+				f.checkPlanEmpty()
 			})
 		})
 	}
 }
 
 // loseTrashOf deletes the files that the trash has of an address, on the first host.
-func (l *lab) loseTrashOf(a spec.Address) {
-	for _, trash := range l.rec.State().Trash.All() {
+func (f *fleet) loseTrashOf(a spec.Address) {
+	for _, trash := range f.rec.State().Trash.All() {
 		for _, d := range trash.Disks {
 			if trash.Instance == a {
 				pool := hypervisor.Pool{Path: path.Dir(d.Path)}
-				l.must(l.openHost(1).DeleteVolume(l.t.Context(), pool, path.Base(d.Path)))
+				f.must(f.openHost(1).DeleteVolume(f.t.Context(), pool, path.Base(d.Path)))
 			}
 		}
 	}
 }
 
 // applyFresh does what apply -fresh does.
-func (l *lab) applyFresh(a spec.Address) {
-	wanted, opts := l.copySpec(), plan.Options{Fresh: []spec.Address{a}}
-	plan, _, err := l.c.Plan(l.t.Context(), &wanted, opts)
-	l.must(err)
-	approved, err := l.c.Approve(l.t.Context(), planner.Approval{
+func (f *fleet) applyFresh(a spec.Address) {
+	wanted, opts := f.copySpec(), plan.Options{Fresh: []spec.Address{a}}
+	plan, _, err := f.c.Plan(f.t.Context(), &wanted, opts)
+	f.must(err)
+	approved, err := f.c.Approve(f.t.Context(), planner.Approval{
 		Spec: &wanted, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "test", Request: "fresh",
 	})
-	l.must(err)
-	l.must(l.c.AwaitOperations(l.t.Context(), approved.Operations))
+	f.must(err)
+	f.must(f.c.AwaitOperations(f.t.Context(), approved.Operations))
 }

@@ -22,109 +22,109 @@ import (
 var copyingOperations = []struct {
 	action state.Action
 	step   string
-	begin  func(*lab)
+	begin  func(*fleet)
 }{
 	{state.Migrate, "define", drainFirst},
-	{state.Shelve, "verify", func(l *lab) { l.setPower(spec.Shelved) }},
-	{state.MoveDisks, "decided", func(l *lab) { l.spec.Instances[0].Pool = "pool.b" }},
+	{state.Shelve, "verify", func(f *fleet) { f.setPower(spec.Shelved) }},
+	{state.MoveDisks, "decided", func(f *fleet) { f.spec.Instances[0].Pool = "pool.b" }},
 	{state.TakeSnapshot, "verify", ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})},
 }
 
-func (l *lab) filesOf(action state.Action) []journal.File {
-	j, err := journal.Open(l.rec.State(), *l.lastOperation(action))
-	l.must(err)
-	return slices.DeleteFunc(j.Files(), func(f journal.File) bool { return !f.Latest })
+func (f *fleet) filesOf(action state.Action) []journal.File {
+	j, err := journal.Open(f.rec.State(), *f.lastOperation(action))
+	f.must(err)
+	return slices.DeleteFunc(j.Files(), func(file journal.File) bool { return !file.Latest })
 }
 
-func (l *lab) checkNoDiskInTrash(host spec.Address) {
-	l.t.Helper()
-	in := l.only()
+func (f *fleet) checkNoDiskInTrash(host spec.Address) {
+	f.t.Helper()
+	in := f.only()
 	for _, d := range in.Disks {
-		if in.Host != host || slices.Contains(l.trashedFiles(), d.Path) {
-			l.t.Errorf("it is on %s with %s, and the trash has %v", in.Host, d.Path, l.trashedFiles())
+		if in.Host != host || slices.Contains(f.trashedFiles(), d.Path) {
+			f.t.Errorf("it is on %s with %s, and the trash has %v", in.Host, d.Path, f.trashedFiles())
 		}
 	}
 }
 
 // migrateAnHourLate lets a live migration fail and leave its files in the trash. It takes effect an hour later.
-func (l *lab) migrateAnHourLate() {
-	l.kill()
-	l.startWithHook("migrate", operation.Before, func() {
-		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: time.Hour, Times: 1})
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "Migrate", Times: 1})
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DeleteVolume"})
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DropFilters"}) // It needs its filters too.
+func (f *fleet) migrateAnHourLate() {
+	f.kill()
+	f.startWithHook("migrate", operation.Before, func() {
+		f.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: time.Hour, Times: 1})
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "Migrate", Times: 1})
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DeleteVolume"})
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "DropFilters"}) // It needs its filters too.
 	})
-	drainFirst(l)
-	if l.apply(); len(l.trashedFiles()) != len(l.only().Disks) {
-		l.t.Fatalf("the trash has %v\n%s", l.trashedFiles(), l.dump())
+	drainFirst(f)
+	if f.apply(); len(f.trashedFiles()) != len(f.only().Disks) {
+		f.t.Fatalf("the trash has %v\n%s", f.trashedFiles(), f.dump())
 	}
-	l.world.ClearFaults("kvm2")
+	f.world.ClearFaults("kvm2")
 }
 
 // The guest moves while its termination waits, and then loses its power.
 func TestTerminationKeepsTheDisksOfALateMigration(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.applyOnFirst()
-		l.migrateAnHourLate()
-		uuid := l.only().UUID
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.applyOnFirst()
+		f.migrateAnHourLate()
+		uuid := f.only().UUID
 		time.Sleep(40 * time.Minute)
-		l.kill()
-		l.startWithHook("shutdown", operation.Before, func() {
+		f.kill()
+		f.startWithHook("shutdown", operation.Before, func() {
 			time.Sleep(25 * time.Minute)
-			if err := l.world.OpenDirect("kvm2").DestroyDomain(t.Context(), uuid); err != nil {
+			if err := f.world.OpenDirect("kvm2").DestroyDomain(t.Context(), uuid); err != nil {
 				t.Error(err)
 			}
 		})
-		l.wantInstances(0)
-		l.apply()
-		l.resolve("instance.vm[0]", "kvm2")
-		l.apply()
-		if trash, ok := l.rec.State().Trash.Get(uuid); !ok || trash.Host != "host.kvm2" {
-			t.Errorf("the trash has %+v\n%s", trash, l.dump())
+		f.wantInstances(0)
+		f.apply()
+		f.resolve("instance.vm[0]", "kvm2")
+		f.apply()
+		if trash, ok := f.rec.State().Trash.Get(uuid); !ok || trash.Host != "host.kvm2" {
+			t.Errorf("the trash has %+v\n%s", trash, f.dump())
 		}
 	})
 }
 
 func TestLateMigrationTakesItsFilesOutOfTheTrash(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.wantInstances(1)
-		l.volumes(1024, 0)
-		l.applyOnFirst()
-		want := l.writeAll(1)
-		l.migrateAnHourLate()
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.wantInstances(1)
+		f.volumes(1024, 0)
+		f.applyOnFirst()
+		want := f.writeAll(1)
+		f.migrateAnHourLate()
 		time.Sleep(2 * time.Hour)
-		l.must(l.c.Housekeeping(t.Context()))
-		l.checkNoDiskInTrash("host.kvm2")
-		l.spec.Instances[0].Attach = nil // No domain protects the volume any more.
-		l.apply()
-		l.passDays(8)
-		v, _ := l.rec.State().Volumes.Get(string(l.spec.Volumes[0].Address))
-		if got, err := l.world.ReadFile("kvm2", v.Path); got != want[1] {
+		f.must(f.c.Housekeeping(t.Context()))
+		f.checkNoDiskInTrash("host.kvm2")
+		f.spec.Instances[0].Attach = nil // No domain protects the volume any more.
+		f.apply()
+		f.passDays(8)
+		v, _ := f.rec.State().Volumes.Get(string(f.spec.Volumes[0].Address))
+		if got, err := f.world.ReadFile("kvm2", v.Path); got != want[1] {
 			t.Errorf("the volume has %v (%v), want %v", got, err, want[1])
 		}
 	})
 }
 
 func TestRevokedMigrationThatArrivesIsDone(t *testing.T) {
-	inLab(t, func(t *testing.T, l *lab) {
-		l.runningGuest()
-		drainFirst(l)
-		l.interruptBefore(state.StepMoved)
-		op := l.lastOperation(state.Migrate)
-		l.mustCommit(state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: "it has failed"}})
-		for _, f := range l.filesOf(state.Migrate) {
-			l.mustCommit(state.Command{TrashFile: &state.TrashFile{
-				Operation: op.ID, Epoch: op.Epoch, Host: op.To, Pool: f.Ref.RecordedPool(), Disk: f.Disk,
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.runningGuest()
+		drainFirst(f)
+		f.interruptBefore(state.StepMoved)
+		op := f.lastOperation(state.Migrate)
+		f.mustCommit(state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: "it has failed"}})
+		for _, file := range f.filesOf(state.Migrate) {
+			f.mustCommit(state.Command{TrashFile: &state.TrashFile{
+				Operation: op.ID, Epoch: op.Epoch, Host: op.To, Pool: file.Ref.RecordedPool(), Disk: file.Disk,
 			}})
 		}
-		l.cancelOpen()
-		l.resumeWork()
-		if op = l.lastOperation(state.Migrate); op.Phase != state.Done {
+		f.cancelOpen()
+		f.resumeWork()
+		if op = f.lastOperation(state.Migrate); op.Phase != state.Done {
 			t.Errorf("it is %s: %s", op.Phase, op.Error)
 		}
-		l.checkNoDiskInTrash(op.To)
+		f.checkNoDiskInTrash(op.To)
 	})
 }
 
@@ -137,38 +137,38 @@ func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprint(c.action, " ", loss), func(t *testing.T) {
-				inLab(t, func(t *testing.T, l *lab) {
-					in, want := l.stoppedGuest()
-					l.kill()
+				inFleet(t, func(t *testing.T, f *fleet) {
+					in, want := f.stoppedGuest()
+					f.kill()
 					var files []journal.File
-					l.startWithHook(c.step, operation.Before, func() {
-						files = l.filesOf(c.action)
+					f.startWithHook(c.step, operation.Before, func() {
+						files = f.filesOf(c.action)
 						if loss == "missing" {
 							root := disk.NameOf(in.Disks[0].Path)
-							l.must(l.openHost(1).DeleteVolume(t.Context(), disk.HostPool(in.Pool), root))
+							f.must(f.openHost(1).DeleteVolume(t.Context(), disk.HostPool(in.Pool), root))
 						} else {
 							broken := &hypervisor.PoolError{Fault: hypervisor.PoolBroken}
-							l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "StatFiles", Err: broken})
+							f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "StatFiles", Err: broken})
 						}
-						l.c.AbortOperation(l.lastOperation(c.action).ID)
+						f.c.AbortOperation(f.lastOperation(c.action).ID)
 					})
-					c.begin(l)
-					l.approve()
+					c.begin(f)
+					f.approve()
 					time.Sleep(10 * time.Minute)
 					synctest.Wait()
 					if loss == "missing" {
-						l.passDays(8) // The only copy outlasts the trash's retention.
+						f.passDays(8) // The only copy outlasts the trash's retention.
 					}
-					f := files[slices.IndexFunc(files, journal.File.HoldsData)]
-					if got, err := l.world.ReadFile(f.Ref.Host.Short(), f.Ref.Path()); got != want {
+					file := files[slices.IndexFunc(files, journal.File.HoldsData)]
+					if got, err := f.world.ReadFile(file.Ref.Host.Short(), file.Ref.Path()); got != want {
 						t.Fatalf("the copy has %v (%v), want %v", got, err, want)
 					}
-					if !l.isInTrash(want) {
-						l.checkFrozen("novaplan resolve")
+					if !f.isInTrash(want) {
+						f.checkFrozen("novaplan resolve")
 					}
-					if l.world.ClearFaults("kvm1"); loss == "unreadable" {
+					if f.world.ClearFaults("kvm1"); loss == "unreadable" {
 						time.Sleep(time.Hour)
-						l.checkGuestSees(in.Address, want)
+						f.checkGuestSees(in.Address, want)
 					}
 				})
 			})
@@ -179,28 +179,28 @@ func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
 func TestUndoThatHasSentADeletionStaysAnUndo(t *testing.T) {
 	for _, c := range copyingOperations {
 		t.Run(string(c.action), func(t *testing.T) {
-			inLab(t, func(t *testing.T, l *lab) {
-				in, want := l.stoppedGuest()
-				l.kill()
-				l.startWithHook(c.step, operation.Before, func() {
-					l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: 30 * time.Minute, Times: 1})
-					l.c.AbortOperation(l.lastOperation(c.action).ID)
-					time.AfterFunc(100*time.Millisecond, l.stop)
+			inFleet(t, func(t *testing.T, f *fleet) {
+				in, want := f.stoppedGuest()
+				f.kill()
+				f.startWithHook(c.step, operation.Before, func() {
+					f.world.Inject(sim.Fault{Kind: sim.Late, Method: "DeleteVolume", After: 30 * time.Minute, Times: 1})
+					f.c.AbortOperation(f.lastOperation(c.action).ID)
+					time.AfterFunc(100*time.Millisecond, f.stop)
 				})
-				c.begin(l)
-				l.approve()
+				c.begin(f)
+				f.approve()
 				time.Sleep(time.Minute)
-				if l.kill(); l.lastOperation(c.action).Phase != state.Running || len(l.world.TriggeredFaults()) == 0 {
-					t.Fatalf("no deletion was interrupted\n%s", l.dump())
+				if f.kill(); f.lastOperation(c.action).Phase != state.Running || len(f.world.TriggeredFaults()) == 0 {
+					t.Fatalf("no deletion was interrupted\n%s", f.dump())
 				}
-				files := l.filesOf(c.action)
-				l.resumeWork()
-				if op := l.lastOperation(c.action); op.Phase != state.Failed {
-					_, err := l.world.ReadFile(files[0].Ref.Host.Short(), files[0].Ref.Path())
+				files := f.filesOf(c.action)
+				f.resumeWork()
+				if op := f.lastOperation(c.action); op.Phase != state.Failed {
+					_, err := f.world.ReadFile(files[0].Ref.Host.Short(), files[0].Ref.Path())
 					t.Fatalf("it is %s, and its first file reads with %v", op.Phase, err)
 				}
-				l.checkGuestSees(in.Address, want)
-				l.checkInvariants()
+				f.checkGuestSees(in.Address, want)
+				f.checkInvariants()
 			})
 		})
 	}

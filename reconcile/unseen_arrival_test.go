@@ -13,29 +13,29 @@ import (
 func TestWritesAfterAnUnseenArrivalAreKept(t *testing.T) {
 	for _, startsAtSource := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLab(t, 2, false)
-			l.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
-			l.startController()
-			defer func() { l.kill() }()
-			l.wantInstances(1)
-			l.applyOnFirst()
-			in := l.only()
-			definition := l.world.Truth().Domains[0].Definition
-			l.setMode(1, spec.ModeDrain)
-			l.approve()
+			f := newFleet(t, 2, false)
+			f.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
+			f.startController()
+			defer func() { f.kill() }()
+			f.wantInstances(1)
+			f.applyOnFirst()
+			in := f.only()
+			definition := f.world.Truth().Domains[0].Definition
+			f.setMode(1, spec.ModeDrain)
+			f.approve()
 			time.Sleep(time.Minute)
-			l.kill()
+			f.kill()
 			time.Sleep(time.Hour)
-			written := l.workByHand("kvm2", in.UUID, 7)
-			l.must(l.openHost(2).DestroyDomain(t.Context(), in.UUID))
-			l.must(l.openHost(1).DefineDomain(t.Context(), definition))
+			written := f.workByHand("kvm2", in.UUID, 7)
+			f.must(f.openHost(2).DestroyDomain(t.Context(), in.UUID))
+			f.must(f.openHost(1).DefineDomain(t.Context(), definition))
 			if startsAtSource {
-				l.workByHand("kvm1", in.UUID, 8)
+				f.workByHand("kvm1", in.UUID, 8)
 			}
-			l.resumeWork()
-			if there, _ := l.world.ReadDisk("kvm2", in.UUID, 0); startsAtSource && !l.isInTrash(written) ||
+			f.resumeWork()
+			if there, _ := f.world.ReadDisk("kvm2", in.UUID, 0); startsAtSource && !f.isInTrash(written) ||
 				!startsAtSource && there != written {
-				t.Errorf("its writes at the destination are lost; started at the source: %t\n%s", startsAtSource, l.dump())
+				t.Errorf("its writes at the destination are lost; started at the source: %t\n%s", startsAtSource, f.dump())
 			}
 		})
 	}

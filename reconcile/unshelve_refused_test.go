@@ -15,33 +15,17 @@ import (
 
 // refuseStarts makes the first hosts that an unshelving tries, up to most, refuse to start the guest. It returns their
 // names.
-func (l *lab) refuseStarts(most int) *[]string {
+func (f *fleet) refuseStarts(most int) *[]string {
 	var refuse []string
-	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
-		name := l.hostName(op.To)
+	f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		name := f.hostName(op.To)
 		if op.Kind == state.Unshelve && step == "start" && when == operation.Before && len(refuse) < most &&
 			!slices.Contains(refuse, name) {
 			refuse = append(refuse, name)
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: name, Method: "StartDomain"})
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Host: name, Method: "StartDomain"})
 		}
 	}
 	return &refuse
-}
-
-// unshelves shelves a guest and requests it back. If away is set, the host with its images is excluded, so that they
-// must be copied.
-func (l *lab) unshelves(away bool) {
-	l.t.Helper()
-	l.wantInstances(1)
-	l.apply()
-	l.setPower(spec.Shelved)
-	l.apply()
-	l.setPower(spec.Running)
-	if s, ok := l.rec.State().Shelved.Get("instance.vm[0]"); !ok {
-		l.t.Fatal("it isn't shelved")
-	} else if away {
-		l.setMode(int(s.Host[len(s.Host)-1]-'0'), spec.ModeCordon)
-	}
 }
 
 // TestHostRefusesToUnshelve: hosts that definitely refuse the start are skipped, and the guest boots on another with
@@ -60,24 +44,24 @@ func TestHostRefusesToUnshelve(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 3, c.shared)
-				refused := l.refuseStarts(c.refuse)
-				l.startController()
-				defer l.kill()
-				l.unshelves(c.away)
-				l.apply()
-				l.checkInvariants()
-				if got := l.runningTotal(); got != c.runs || len(*refused) != c.refuse {
-					t.Fatalf("%v refused, then %d guests run, want %d\n%s", *refused, got, c.runs, l.dump())
+				f := newFleet(t, 3, c.shared)
+				refused := f.refuseStarts(c.refuse)
+				f.startController()
+				defer f.kill()
+				f.unshelves(c.away)
+				f.apply()
+				f.checkInvariants()
+				if got := f.runningTotal(); got != c.runs || len(*refused) != c.refuse {
+					t.Fatalf("%v refused, then %d guests run, want %d\n%s", *refused, got, c.runs, f.dump())
 				}
-				if kept := l.rec.State().Shelved.Len(); kept != 1-c.runs {
+				if kept := f.rec.State().Shelved.Len(); kept != 1-c.runs {
 					t.Fatalf("%d are shelved", kept)
 				}
-				l.world.ClearFaults("*")
-				l.apply()
-				l.checkPlanEmpty()
-				if l.runningTotal() != 1 {
-					t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
+				f.world.ClearFaults("*")
+				f.apply()
+				f.checkPlanEmpty()
+				if f.runningTotal() != 1 {
+					t.Errorf("guests run on %v\n%s", f.runningByHost(), f.dump())
 				}
 			})
 		})
@@ -87,61 +71,61 @@ func TestHostRefusesToUnshelve(t *testing.T) {
 // The guest has run on its images in a shared pool, and goes on elsewhere with what it wrote to them and to its TPM.
 func TestTPMOfAGuestThatItsHostRefusesAfterItHasRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, true)
-		l.startController()
-		defer func() { l.kill() }()
-		l.tpm()
-		l.unshelves(false)
-		l.interruptBefore("verify")
-		ran, in := l.tpms(), l.only()
-		first := l.hostName(in.Host)
-		l.must(l.world.OpenDirect(first).DestroyDomain(t.Context(), in.UUID))
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: first, Method: "StartDomain"})
-		l.resumeWork()
-		if l.checkTPMsKept(ran); len(ran) != 1 || l.runningTotal() != 1 || l.only().Host == in.Host {
-			t.Errorf("it had %q on %s\n%s", ran, first, l.dump())
+		f := newFleet(t, 2, true)
+		f.startController()
+		defer func() { f.kill() }()
+		f.tpm()
+		f.unshelves(false)
+		f.interruptBefore("verify")
+		ran, in := f.tpms(), f.only()
+		first := f.hostName(in.Host)
+		f.must(f.world.OpenDirect(first).DestroyDomain(t.Context(), in.UUID))
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: first, Method: "StartDomain"})
+		f.resumeWork()
+		if f.checkTPMsKept(ran); len(ran) != 1 || f.runningTotal() != 1 || f.only().Host == in.Host {
+			t.Errorf("it had %q on %s\n%s", ran, first, f.dump())
 		}
 	})
 }
 
 // The state that stays behind is set aside as soon as its host can be read.
 func TestTPMThatAnUndoneUnshelveCannotReadIsKept(t *testing.T) {
-	for name, fail := range map[string]func(l *lab, host string){
-		"read fails": func(l *lab, host string) {
-			l.startWithHook("start", operation.Before, func() {
-				l.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "StartDomain"})
-				l.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "ReadTPM"})
+	for name, fail := range map[string]func(f *fleet, host string){
+		"read fails": func(f *fleet, host string) {
+			f.startWithHook("start", operation.Before, func() {
+				f.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "StartDomain"})
+				f.world.Inject(sim.Fault{Kind: sim.Fail, Host: host, Method: "ReadTPM"})
 			})
 			time.Sleep(time.Hour)
-			l.world.ClearFaults("*")
+			f.world.ClearFaults("*")
 		},
-		"host dies": func(l *lab, host string) {
+		"host dies": func(f *fleet, host string) {
 			n := int(host[len(host)-1] - '0')
-			l.world.SetCondition(host, sim.Down)
-			l.resumeWork()
-			l.setMode(n, spec.ModeFenced)
-			l.approve()
+			f.world.SetCondition(host, sim.Down)
+			f.resumeWork()
+			f.setMode(n, spec.ModeFenced)
+			f.approve()
 			time.Sleep(10 * time.Minute)
-			l.apply()
-			l.world.SetCondition(host, sim.Up)
-			l.setMode(n, spec.ModeActive)
-			l.apply()
+			f.apply()
+			f.world.SetCondition(host, sim.Up)
+			f.setMode(n, spec.ModeActive)
+			f.apply()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLab(t, 2, true)
-				l.startController()
-				defer func() { l.kill() }()
-				l.tpm()
-				l.unshelves(false)
-				l.interruptBefore("verify")
-				ran, in := l.tpms(), l.only()
-				l.must(l.world.OpenDirect(l.hostName(in.Host)).DestroyDomain(t.Context(), in.UUID))
-				fail(l, l.hostName(in.Host))
-				l.must(l.c.Housekeeping(t.Context()))
-				l.takeNewerFirmware()
-				l.checkTPMsKept(ran)
+				f := newFleet(t, 2, true)
+				f.startController()
+				defer func() { f.kill() }()
+				f.tpm()
+				f.unshelves(false)
+				f.interruptBefore("verify")
+				ran, in := f.tpms(), f.only()
+				f.must(f.world.OpenDirect(f.hostName(in.Host)).DestroyDomain(t.Context(), in.UUID))
+				fail(f, f.hostName(in.Host))
+				f.must(f.c.Housekeeping(t.Context()))
+				f.takeNewerFirmware()
+				f.checkTPMsKept(ran)
 			})
 		})
 	}
@@ -150,20 +134,20 @@ func TestTPMThatAnUndoneUnshelveCannotReadIsKept(t *testing.T) {
 // Its domain is undefined for the comparison of its disks, and that deletes the variables.
 func TestFirmwareOfAnUnshelvedGuestThatWaitsForItsHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, false)
-		l.startController()
-		defer func() { l.kill() }()
-		l.spec.Images[0].Properties = map[string]string{"hw_firmware_type": "uefi", "hw_tpm_version": "2.0"}
-		l.unshelves(true)
-		l.interruptBefore("verify")
-		l.workByHand(l.hostName(l.only().Host), l.only().UUID, 8)
-		l.writeFirmware("newer;")
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
-		l.resumeWork()
-		l.world.ClearFaults("*")
+		f := newFleet(t, 3, false)
+		f.startController()
+		defer func() { f.kill() }()
+		f.spec.Images[0].Properties = map[string]string{"hw_firmware_type": "uefi", "hw_tpm_version": "2.0"}
+		f.unshelves(true)
+		f.interruptBefore("verify")
+		f.workByHand(f.hostName(f.only().Host), f.only().UUID, 8)
+		f.writeFirmware("newer;")
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
+		f.resumeWork()
+		f.world.ClearFaults("*")
 		time.Sleep(time.Hour)
-		l.apply()
-		l.checkMark("on the host that had refused it", "newer")
+		f.apply()
+		f.checkMark("on the host that had refused it", "newer")
 	})
 }
 
@@ -171,32 +155,32 @@ func TestFirmwareOfAnUnshelvedGuestThatWaitsForItsHost(t *testing.T) {
 // image has what it wrote, so it waits for that host.
 func TestHostRefusesWhatHasRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, false)
+		f := newFleet(t, 3, false)
 		at := ""
-		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
+		f.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Kind != state.Unshelve || step != "verify" || when != operation.Before || at != "" {
 				return
 			}
-			at = l.hostName(op.To)
-			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: at, Method: "StartDomain"})
-			if err := l.world.OpenDirect(at).DestroyDomain(t.Context(), op.Build.UUID); err != nil {
+			at = f.hostName(op.To)
+			f.world.Inject(sim.Fault{Kind: sim.Fail, Host: at, Method: "StartDomain"})
+			if err := f.world.OpenDirect(at).DestroyDomain(t.Context(), op.Build.UUID); err != nil {
 				t.Error(err)
 			}
 		}
-		l.startController()
-		defer l.kill()
-		l.unshelves(true)
-		l.approve()
+		f.startController()
+		defer f.kill()
+		f.unshelves(true)
+		f.approve()
 		time.Sleep(time.Hour)
-		if l.runningTotal() != 0 || l.rec.State().Shelved.Len() != 1 {
-			t.Fatalf("guests run on %v\n%s", l.runningByHost(), l.dump())
+		if f.runningTotal() != 0 || f.rec.State().Shelved.Len() != 1 {
+			t.Fatalf("guests run on %v\n%s", f.runningByHost(), f.dump())
 		}
-		l.world.ClearFaults("*")
+		f.world.ClearFaults("*")
 		time.Sleep(time.Hour)
-		l.apply()
-		l.checkPlanEmpty()
-		if l.runningByHost()[at] != 1 || l.runningTotal() != 1 {
-			t.Errorf("it ran on %s and runs on %v\n%s", at, l.runningByHost(), l.dump())
+		f.apply()
+		f.checkPlanEmpty()
+		if f.runningByHost()[at] != 1 || f.runningTotal() != 1 {
+			t.Errorf("it ran on %s and runs on %v\n%s", at, f.runningByHost(), f.dump())
 		}
 	})
 }
@@ -204,18 +188,18 @@ func TestHostRefusesWhatHasRun(t *testing.T) {
 // TestKillWhileHostRefuses kills the controller before and after each step of unshelvings that one host refuses.
 func TestKillWhileHostRefuses(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.CI)
-	refuses := func(l *lab) {
-		l.setPower(spec.Running)
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
+	refuses := func(f *fleet) {
+		f.setPower(spec.Running)
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
 	}
 	for _, s := range []scenario{
 		{"images in a shared pool", true, shelvedGuests, refuses, 2},
 		{"images on hosts", false, shelvedGuests, refuses, 2},
-		{"copies of images", false, shelvedGuests, func(l *lab) { l.setMode(1, spec.ModeCordon); refuses(l) }, 2},
+		{"copies of images", false, shelvedGuests, func(f *fleet) { f.setMode(1, spec.ModeCordon); refuses(f) }, 2},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			killAtEach(t, s, (*lab).checkPlanEmpty)
+			killAtEach(t, s, (*fleet).checkPlanEmpty)
 		})
 	}
 }

@@ -11,18 +11,18 @@ import (
 // host is emptier.
 func TestUnshelvedBesideItsLocalVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 2, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2)
-		l.spec.Instances[0].Host, l.spec.Instances[1].Host = "host.kvm1", "host.kvm1"
-		l.volumes(1024, 0)
-		l.apply()
-		l.spec.Instances[0].State = spec.Shelved
-		l.apply()
-		l.spec.Instances[0].State, l.spec.Instances[0].Host = spec.Running, ""
-		l.apply()
-		l.checkConverged()
-		l.checkVolumes()
+		f := newFleet(t, 2, false)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(2)
+		f.spec.Instances[0].Host, f.spec.Instances[1].Host = "host.kvm1", "host.kvm1"
+		f.volumes(1024, 0)
+		f.apply()
+		f.spec.Instances[0].State = spec.Shelved
+		f.apply()
+		f.spec.Instances[0].State, f.spec.Instances[0].Host = spec.Running, ""
+		f.apply()
+		f.checkConverged()
+		f.checkVolumes()
 	})
 }

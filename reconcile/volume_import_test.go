@@ -16,31 +16,23 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// importVolumes gives the first two instances a volume each that is filled from the image.
-func (l *lab) importVolumes() {
-	l.volumes(1024, 0, 1)
-	for i := range l.spec.Volumes {
-		l.spec.Volumes[i].Image = l.spec.Images[0].Address
-	}
-}
-
 // Wherever an import is killed, each volume ends as one file of its full size that stands on no other.
 func TestKilledImportLeavesOneFile(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.CI)
-	attach := scenario{"", true, func(l *lab) { l.wantInstances(2) }, (*lab).importVolumes, 2}
-	killAtEach(t, attach, func(l *lab) {
-		l.checkConverged()
-		for _, v := range l.rec.State().Volumes.All() {
+	attach := scenario{"", true, func(f *fleet) { f.wantInstances(2) }, (*fleet).importVolumes, 2}
+	killAtEach(t, attach, func(f *fleet) {
+		f.checkConverged()
+		for _, v := range f.rec.State().Volumes.All() {
 			var files []string
-			for _, f := range l.world.Truth().Disks {
-				if strings.Contains(f.Path, v.UUID) && path.Ext(f.Path) == ".qcow2" {
-					if files = append(files, f.Path); f.Bytes != v.Bytes || f.BackingPath != "" || f.Incomplete {
-						l.t.Errorf("%s has %d bytes on %q", f.Path, f.Bytes, f.BackingPath)
+			for _, diskTruth := range f.world.Truth().Disks {
+				if strings.Contains(diskTruth.Path, v.UUID) && path.Ext(diskTruth.Path) == ".qcow2" {
+					if files = append(files, diskTruth.Path); diskTruth.Bytes != v.Bytes || diskTruth.BackingPath != "" || diskTruth.Incomplete {
+						f.t.Errorf("%s has %d bytes on %q", diskTruth.Path, diskTruth.Bytes, diskTruth.BackingPath)
 					}
 				}
 			}
 			if len(files) != 1 || files[0] != v.Path {
-				l.t.Errorf("%s is %s, and has the files %q", v.Address, v.Path, files)
+				f.t.Errorf("%s is %s, and has the files %q", v.Address, v.Path, files)
 			}
 		}
 	})
@@ -59,30 +51,21 @@ func (unreadableDisks) FetchDisk(context.Context, spec.Image, string, operation.
 // No guest starts on a half-filled volume, and its file is gone.
 func TestFailedImportLeavesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 3, false)
-		l.opts.Images = unreadableDisks{l.opts.Images}
-		l.startController()
-		defer l.kill()
-		l.wantInstances(2)
-		l.importVolumes()
-		_ = l.c.AwaitOperations(t.Context(), l.approve()) // They fail.
-		truth := l.world.Truth()
-		if n := l.rec.State().Volumes.Len(); n > 0 || l.runningTotal() > 0 || len(truth.Deletions) == 0 {
-			t.Errorf("%d volumes after the deletions %v\n%s", n, truth.Deletions, l.dump())
+		f := newFleet(t, 3, false)
+		f.opts.Images = unreadableDisks{f.opts.Images}
+		f.startController()
+		defer f.kill()
+		f.wantInstances(2)
+		f.importVolumes()
+		_ = f.c.AwaitOperations(t.Context(), f.approve()) // They fail.
+		truth := f.world.Truth()
+		if n := f.rec.State().Volumes.Len(); n > 0 || f.runningTotal() > 0 || len(truth.Deletions) == 0 {
+			t.Errorf("%d volumes after the deletions %v\n%s", n, truth.Deletions, f.dump())
 		}
-		for _, f := range truth.Disks {
-			if strings.Contains(f.Path, "-volume") {
-				t.Errorf("%s is left", f.Path)
+		for _, diskTruth := range truth.Disks {
+			if strings.Contains(diskTruth.Path, "-volume") {
+				t.Errorf("%s is left", diskTruth.Path)
 			}
 		}
 	})
-}
-
-// bootFromVolumes declares two instances that boot from volumes.
-func (l *lab) bootFromVolumes() {
-	l.wantInstances(2)
-	l.importVolumes()
-	for i := range l.spec.Instances {
-		l.spec.Instances[i].Image, l.spec.Instances[i].Attach[0].Boot = "", true
-	}
 }

@@ -23,15 +23,15 @@ import (
 
 // importMachine makes the first instance boot from one volume and have a second. Their sources are real files, which a
 // real store has to unpack. It returns the data in them, and the store's folder.
-func (l *lab) importMachine() (data []sim.Data, storeDir string) {
-	storeDir = l.t.TempDir()
-	store, err := disk.NewStore(storeDir, disk.StoreOptions{Cluster: l.rec.State().ClusterID})
-	l.must(err)
-	l.opts.Images.(reconcile.Images).Source = store
-	l.opts.SweepSources = func() { disk.SweepSources(storeDir, l.rec.State) }
-	l.volumes(3, 0, 0)
-	l.spec.Instances[0].Image, l.spec.Instances[0].Host, l.spec.Instances[0].Attach[0].Boot = "", "", true
-	for i := range l.spec.Volumes {
+func (f *fleet) importMachine() (data []sim.Data, storeDir string) {
+	storeDir = f.t.TempDir()
+	store, err := disk.NewStore(storeDir, disk.StoreOptions{Cluster: f.rec.State().ClusterID})
+	f.must(err)
+	f.opts.Images.(reconcile.Images).Source = store
+	f.opts.SweepSources = func() { disk.SweepSources(storeDir, f.rec.State) }
+	f.volumes(3, 0, 0)
+	f.spec.Instances[0].Image, f.spec.Instances[0].Host, f.spec.Instances[0].Attach[0].Boot = "", "", true
+	for i := range f.spec.Volumes {
 		// The first block lies in a field of the header that doesn't count here.
 		data = append(data, sim.Data{}.With(uint32((i+1)*len(sim.Data{}))))
 		content := make([]byte, 4096)
@@ -40,25 +40,25 @@ func (l *lab) importMachine() (data []sim.Data, storeDir string) {
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)
 		_, err := w.Write(content)
-		path := filepath.Join(l.t.TempDir(), fmt.Sprintf("disk%d.qcow2.gz", i))
-		l.must(errors.Join(err, w.Close(), os.WriteFile(path, packed.Bytes(), 0o600)))
-		l.spec.Volumes[i].SetFile(spec.Image{Location: path, Format: "qcow2", Compression: "gz"})
+		path := filepath.Join(f.t.TempDir(), fmt.Sprintf("disk%d.qcow2.gz", i))
+		f.must(errors.Join(err, w.Close(), os.WriteFile(path, packed.Bytes(), 0o600)))
+		f.spec.Volumes[i].SetFile(spec.Image{Location: path, Format: "qcow2", Compression: "gz"})
 	}
 	return data, storeDir
 }
 
 // checkNoCopy checks that the store has nothing but digests, and that no host has an image or a temporary file.
-func (l *lab) checkNoCopy(storeDir string) {
-	l.t.Helper()
-	l.must(filepath.WalkDir(storeDir, func(path string, e fs.DirEntry, err error) error {
+func (f *fleet) checkNoCopy(storeDir string) {
+	f.t.Helper()
+	f.must(filepath.WalkDir(storeDir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() && !strings.HasPrefix(e.Name(), "digest-") {
-			l.t.Errorf("%s is left", path)
+			f.t.Errorf("%s is left", path)
 		}
 		return err
 	}))
-	for _, d := range l.world.Truth().Disks {
+	for _, d := range f.world.Truth().Disks {
 		if strings.Contains(d.Path, "np-image") || strings.HasSuffix(d.Path, ".layer") || d.BackingPath != "" {
-			l.t.Errorf("%s is on %q, and stands on %q", d.Path, d.Host, d.BackingPath)
+			f.t.Errorf("%s is on %q, and stands on %q", d.Path, d.Host, d.BackingPath)
 		}
 	}
 }
@@ -69,18 +69,18 @@ func TestVolumesAreFilledFromTheirSources(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				l := newPoolLab(t, "crashes", []string{kind})
+				f := newPoolFleet(t, "crashes", []string{kind})
 				var storeDir string
-				l.data, storeDir = l.importMachine()
-				l.startController()
-				defer l.kill()
-				l.settle("the import")
-				l.checkNoCopy(storeDir)
-				for _, v := range l.spec.Volumes {
-					l.must(os.Remove(v.Location))
+				f.data, storeDir = f.importMachine()
+				f.startController()
+				defer f.kill()
+				f.settle("the import")
+				f.checkNoCopy(storeDir)
+				for _, v := range f.spec.Volumes {
+					f.must(os.Remove(v.Location))
 				}
-				l.settle("the removal of its sources")
-				l.checkNothingStays()
+				f.settle("the removal of its sources")
+				f.checkNothingStays()
 			})
 		})
 	}
@@ -89,30 +89,30 @@ func TestVolumesAreFilledFromTheirSources(t *testing.T) {
 // A failed import leaves no copy either, and its repetition replaces no data. That of a volume which has existed does.
 func TestOnlyARefillNeedsAPerson(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.wantInstances(1)
-		_, storeDir := l.importMachine()
-		l.startController()
-		defer l.kill()
+		f := newFleet(t, 1, false)
+		f.wantInstances(1)
+		_, storeDir := f.importMachine()
+		f.startController()
+		defer f.kill()
 		anything := planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
 
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrRefused, Method: "UploadVolume"})
-		_ = l.c.AwaitOperations(t.Context(), l.approve()) // They fail.
+		f.world.Inject(sim.Fault{Kind: sim.Fail, Err: hypervisor.ErrRefused, Method: "UploadVolume"})
+		_ = f.c.AwaitOperations(t.Context(), f.approve()) // They fail.
 		synctest.Wait()
-		l.checkNoCopy(storeDir)
-		l.world.ClearFaults("")
-		if p := l.plan(); l.rec.State().Volumes.Len() > 0 || !planner.Judge(p, anything).Auto {
-			t.Fatalf("after a failure: %v\n%s", p.Warnings, l.dump())
+		f.checkNoCopy(storeDir)
+		f.world.ClearFaults("")
+		if p := f.plan(); f.rec.State().Volumes.Len() > 0 || !planner.Judge(p, anything).Auto {
+			t.Fatalf("after a failure: %v\n%s", p.Warnings, f.dump())
 		}
-		l.apply()
+		f.apply()
 
-		whole := l.copySpec()
-		l.wantInstances(0)
-		l.volumes(0)
-		l.apply()
-		l.passDays(2)
-		l.spec = whole
-		p := l.plan()
+		whole := f.copySpec()
+		f.wantInstances(0)
+		f.volumes(0)
+		f.apply()
+		f.passDays(2)
+		f.spec = whole
+		p := f.plan()
 		if !strings.Contains(fmt.Sprint(p.Warnings), "is filled again from disk0.qcow2.gz") ||
 			planner.Judge(p, anything).Auto {
 			t.Errorf("after the trash was emptied: %v", p.Warnings)
@@ -124,23 +124,23 @@ func TestOnlyARefillNeedsAPerson(t *testing.T) {
 func TestSourcesOfATenant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var refusal error
-		l, source := newLab(t, 1, false), &slowSource{}
+		f, source := newFleet(t, 1, false), &slowSource{}
 		images := &disk.Images{Source: source, Cache: disk.NewCache(disk.CacheOptions{})}
-		l.opts.Images, l.opts.Prefetch = reconcile.Images{Images: images}, images
-		l.opts.CheckSource = func(string) error { return refusal }
-		l.startController()
-		defer l.kill()
-		l.spec.Quotas = []spec.Quota{{Stack: "red", Limits: map[spec.Resource]int64{spec.QuotaDisk: 2048}}}
-		l.apply()
+		f.opts.Images, f.opts.Prefetch = reconcile.Images{Images: images}, images
+		f.opts.CheckSource = func(string) error { return refusal }
+		f.startController()
+		defer f.kill()
+		f.spec.Quotas = []spec.Quota{{Stack: "red", Limits: map[spec.Resource]int64{spec.QuotaDisk: 2048}}}
+		f.apply()
 		want := func(location string, size spec.MiB) {
-			l.spec = spec.Spec{Fleet: "default", Stack: "red", Tenant: true, Volumes: []spec.Volume{{
+			f.spec = spec.Spec{Fleet: "default", Stack: "red", Tenant: true, Volumes: []spec.Volume{{
 				Address: "red/volume.data", Name: "data", Size: size, Pool: "pool.vms",
 				Location: location, Format: "raw",
 			}}}
 		}
 		wantRefused := func(says string) {
 			t.Helper()
-			if p := l.plan(); p.Blocked() == nil || !strings.Contains(fmt.Sprint(p.Errors), says) {
+			if p := f.plan(); p.Blocked() == nil || !strings.Contains(fmt.Sprint(p.Errors), says) {
 				t.Errorf("%v, want %s", p.Errors, says)
 			}
 		}
@@ -155,15 +155,15 @@ func TestSourcesOfATenant(t *testing.T) {
 		wantRefused("image_sources")
 
 		refusal = nil
-		l.approve()
-		if synctest.Wait(); source.waiting.Load() != 1 || l.rec.State().Volumes.Len() != 0 {
-			t.Fatalf("%d downloads\n%s", source.waiting.Load(), l.dump())
+		f.approve()
+		if synctest.Wait(); source.waiting.Load() != 1 || f.rec.State().Volumes.Len() != 0 {
+			t.Fatalf("%d downloads\n%s", source.waiting.Load(), f.dump())
 		}
 		want("https://images.example/fast", 1024)
-		l.apply()
+		f.apply()
 		refusal = disk.ErrSource
-		if p := l.plan(); !p.Empty() || len(p.Warnings) > 0 || len(l.rec.State().AwaitedSources()) > 0 {
-			t.Errorf("afterwards: %v\n%s", p.Warnings, l.dump())
+		if p := f.plan(); !p.Empty() || len(p.Warnings) > 0 || len(f.rec.State().AwaitedSources()) > 0 {
+			t.Errorf("afterwards: %v\n%s", p.Warnings, f.dump())
 		}
 	})
 }

@@ -14,30 +14,30 @@ import (
 // except those configured to stay off.
 func TestWhoStartsWhatWentOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLab(t, 1, false)
-		l.startController()
-		defer l.kill()
-		l.wantInstances(3)
-		l.spec.Instances[1].OnPoweroff, l.spec.Instances[2].OnPoweroff = spec.OffStop, spec.OffLeave
-		l.apply()
-		defer l.startDriftController(driftcontrol.Options{})()
+		f := newFleet(t, 1, false)
+		f.startController()
+		defer f.kill()
+		f.wantInstances(3)
+		f.spec.Instances[1].OnPoweroff, f.spec.Instances[2].OnPoweroff = spec.OffStop, spec.OffLeave
+		f.apply()
+		defer f.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
 		for i := range 3 {
-			in, host := l.vm(i)
-			if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+			in, host := f.vm(i)
+			if err := f.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 				t.Fatal(err)
 			}
 		}
 		running := func(when string, want ...bool) {
 			for i := range want {
-				if in, _ := l.vm(i); (l.powerOf(in.UUID) == hypervisor.PowerRunning) != want[i] {
-					t.Errorf("%s, vm[%d] is %s; history %q", when, i, l.powerOf(in.UUID), l.notes())
+				if in, _ := f.vm(i); (f.powerOf(in.UUID) == hypervisor.PowerRunning) != want[i] {
+					t.Errorf("%s, vm[%d] is %s; history %q", when, i, f.powerOf(in.UUID), f.notes())
 				}
 			}
 		}
 		time.Sleep(time.Hour)
 		running("kept for an hour", true, false, false)
-		l.apply()
+		f.apply()
 		running("applied", true, true, false)
 	})
 }
