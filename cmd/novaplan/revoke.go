@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -29,14 +28,6 @@ func (r *revocation) on(s *connect.Session) client.Revoker {
 
 // report says what has become of the credentials that stem from the revoked one.
 func (r *revocation) report(c *cli.Context, revoked *wire.Revoked) error {
-	const tooOld = "these servers are too old to follow what it has made, so all of that is still valid; " +
-		"`novaplan token list -json` and `novaplan server token list` show who made what"
-	switch {
-	case revoked.Ended == nil && r.derived:
-		return errors.New(tooOld)
-	case revoked.Ended == nil:
-		c.Warnf("%s", tooOld)
-	}
 	_, err := fmt.Fprint(c.Out, render.Revoked(revoked))
 	isRevocable := func(one wire.Credential) bool { return one.Kind != wire.CredentialMember }
 	if !r.derived && slices.ContainsFunc(revoked.Remaining, isRevocable) {

@@ -34,8 +34,6 @@ const (
 // helloWait is how long a member may take to answer an empty question.
 const helloWait = 10 * time.Second
 
-var errTooOld = errors.New("its version is too old for this check")
-
 // checkMembers has each member try what it would need as the leader.
 func (c *checker) checkMembers(ctx context.Context) (checks []planner.Check) {
 	if c.Members == nil {
@@ -59,16 +57,11 @@ func (c *checker) checkMembers(ctx context.Context) (checks []planner.Check) {
 	for m, err := range failed {
 		check := planner.Check{Host: "controller", Name: "server " + names[m]}
 		check.Status = statusOf(attention.MemberUnhealthy)
-		switch {
-		case err == nil:
+		if err == nil {
 			continue
-		case errors.Is(err, errTooOld):
-			check.Detail, check.Fix = "not checked: "+err.Error(), "install the other servers' version of novaplan there"
-		default:
-			check.Detail = "not checked, because it doesn't answer: " + err.Error()
-			check.Fix = "start it; if it is gone for good, " +
-				advise.Command("operator raft delete %s", names[m])
 		}
+		check.Detail = "not checked, because it doesn't answer: " + err.Error()
+		check.Fix = "start it; if it is gone for good, " + advise.Command("operator raft delete %s", names[m])
 		checks = append(checks, check)
 	}
 	return checks
@@ -124,9 +117,9 @@ func (c *checker) ask(ctx context.Context, member string, targets []target, wait
 	case err != nil:
 		return nil, err
 	case len(text) == 0:
-		return nil, errors.New("it is starting or stopping, or its version is too old for this check")
+		return nil, errors.New("it is starting or stopping")
 	case json.Unmarshal(text, &answer) != nil || answer.Findings == nil || len(answer.Findings) != len(targets):
-		return nil, errTooOld
+		return nil, errors.New("its answer can't be read")
 	}
 	return answer.Findings, nil
 }

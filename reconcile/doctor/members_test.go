@@ -60,7 +60,7 @@ func (all machines) AskMember(ctx context.Context, name string, question []byte)
 		return nil, errors.New("the question is too large, or unknown")
 	case name == "down":
 		return nil, errors.New("connection refused")
-	case name == "old":
+	case name == "odd":
 		return []byte(`{"doubt":"it doesn't know that host"}`), nil
 	}
 	return Answer(ctx, m, Request{
@@ -83,7 +83,7 @@ func TestEachMemberTriesWhatALeaderNeeds(t *testing.T) {
 		c.Spec.Instances = append(c.Spec.Instances, spec.Instance{Address: a, Backup: &spec.Backup{Folder: "/backups"}})
 	}
 	c.Members = machines{
-		"a": "kvm3 ", "b": "kvm2 kvm3 fence_redfish", "c": "kvm2 kvm3 /backups", "down": "", "old": "",
+		"a": "kvm3 ", "b": "kvm2 kvm3 fence_redfish", "c": "kvm2 kvm3 /backups", "down": "", "odd": "",
 	}
 	var got []string
 	for _, check := range c.checkMembers(t.Context()) {
@@ -99,7 +99,7 @@ func TestEachMemberTriesWhatALeaderNeeds(t *testing.T) {
 		"host.kvm1 fence device from servers failed: from server b: fence_redfish: " + hypervisor.ErrNoAgent.Error(),
 		"controller backup folder from servers failed: from server c: no such folder",
 		"controller server down warning: not checked, because it doesn't answer: connection refused",
-		"controller server old warning: not checked: its version is too old for this check",
+		"controller server odd warning: not checked, because it doesn't answer: its answer can't be read",
 	}, got); diff != "" {
 		t.Error(diff)
 	}

@@ -38,7 +38,7 @@ func CheckPlan(
 		image := &folder.Spec.Images[i]
 		if uploads[image.Address] && IsLocal(image) && !servers.isOnlyOnServers(image.Address) {
 			err := verifyImage(ctx, image)
-			if errors.Is(err, fs.ErrNotExist) && servers.server != nil && !servers.tooOld {
+			if errors.Is(err, fs.ErrNotExist) && servers.server != nil {
 				err = lackingError(folder.Spec, plan, image.Address)
 			}
 			diags = diags.Extend(imageDiagnostic(folder, image, err))

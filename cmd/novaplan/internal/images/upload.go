@@ -21,15 +21,13 @@ import (
 
 // The codes of a plan's warnings about uploads.
 const (
-	CodeUpload   = "image-upload"
-	codeNoUpload = "image-not-uploaded"
+	CodeUpload = "image-upload"
 )
 
 // Uploads is what the servers have of a spec's local images. The zero value is for a controller on this machine.
 type Uploads struct {
 	server *client.Client
 	files  []localFile
-	tooOld bool // the servers take no uploads
 }
 
 // localFile is an image whose source is a path.
@@ -93,11 +91,7 @@ func FindUploads(
 	done := 0
 	for some := range slices.Chunk(asked, 500) {
 		states, err := server.LookUpUploads(ctx, some)
-		e, refused := errors.AsType[*wire.Error](err)
-		if refused && (e.Code == wire.CodeNotFound || e.Code == wire.CodeOldMember) {
-			u.tooOld = true
-			break
-		} else if err != nil {
+		if err != nil {
 			return Uploads{}, fmt.Errorf("ask the servers about the files of images: %w", err)
 		}
 		for _, state := range states {
@@ -118,25 +112,18 @@ func (u Uploads) Warnings() (all []wire.Message) {
 		m := wire.Message{
 			Address: string(f.image.Address), Source: wire.Source{File: f.image.Source.File, Line: f.image.Source.Line},
 		}
-		switch {
-		case u.tooOld && f.needed && f.size > 0:
-			m.Code, m.Summary = codeNoUpload, fmt.Sprintf("%s can't be uploaded, because a server is too old for that",
-				f.image.Address)
-			m.Detail = []string{fmt.Sprintf("They look for it at %s on their own machines. Unless it is there, "+
-				"upgrade all servers, or make its source a URL.", f.image.Location)}
-		case !u.tooOld && f.isDue() && !f.Stored && !(f.image.IsOfVolume() && told[f.image.Content()]):
-			told[f.image.Content()] = true
-			m.Code, m.Summary = CodeUpload, fmt.Sprintf("apply will first upload %s to the servers (%s, %s)",
-				f.title(), f.shownPath(), phrase.Bytes(f.size))
-			if f.image.IsOfVolume() {
-				sources = append(sources, f)
-				if len(sources) > 1 {
-					continue
-				}
-				first = len(all)
-			}
-		default:
+		if !f.isDue() || f.Stored || f.image.IsOfVolume() && told[f.image.Content()] {
 			continue
+		}
+		told[f.image.Content()] = true
+		m.Code, m.Summary = CodeUpload, fmt.Sprintf("apply will first upload %s to the servers (%s, %s)",
+			f.title(), f.shownPath(), phrase.Bytes(f.size))
+		if f.image.IsOfVolume() {
+			sources = append(sources, f)
+			if len(sources) > 1 {
+				continue
+			}
+			first = len(all)
 		}
 		all = append(all, m)
 	}
@@ -176,7 +163,7 @@ func (u Uploads) IsFoundWithout(image *spec.Image, isEdited bool) bool {
 // Lacking returns an image that the plan needs, and that neither this machine nor the servers have, or nil.
 func (u Uploads) Lacking() *spec.Image {
 	for i := range u.files {
-		if f := &u.files[i]; !u.tooOld && f.needed && f.size == 0 && !f.Stored && !f.AtPath {
+		if f := &u.files[i]; f.needed && f.size == 0 && !f.Stored && !f.AtPath {
 			return &f.image
 		}
 	}
@@ -197,7 +184,7 @@ func (u Uploads) Send(ctx context.Context, c *cli.Context) error {
 	}
 	for i := range u.files {
 		f := &u.files[i]
-		if u.tooOld || !f.isDue() {
+		if !f.isDue() {
 			continue
 		}
 		switch err := u.send(ctx, c, f, renew); {

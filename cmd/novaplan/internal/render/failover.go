@@ -2,7 +2,6 @@ package render
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -93,7 +92,7 @@ func (t *planText) writeFirmwareCopies(all []wire.Failover) {
 // HostFailover writes what would become of each guest of one host.
 func HostFailover(w io.Writer, c *wire.Capacity, o Options) error {
 	if len(c.Failover) != 1 {
-		return errors.New("the server is too old for -host")
+		return fmt.Errorf("the server has answered for %d hosts instead of one", len(c.Failover))
 	}
 	f := inOneLine(c).Failover[0]
 	text := fmt.Sprintf("If %s died now, a server would fence it.\n", f.Name)

@@ -44,8 +44,7 @@ func (w *watcher) requestApproval(p *planning.Proposal, verdict planner.Verdict)
 	w.answers.Listen()
 }
 
-// submitPending stores the plan in the record for novaplan approve, and returns its ID. It returns "" on failure, for
-// example if the record is too old for pending plans.
+// submitPending stores the plan in the record for novaplan approve, and returns its ID. It returns "" on failure.
 func (w *watcher) submitPending(p *planning.Proposal, verdict planner.Verdict) string {
 	req := p.ApplyRequest(w.message(), p.Checkout.Commit)
 	id, err := w.session.SubmitPlan(w.base, wire.SubmitRequest{
