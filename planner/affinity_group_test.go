@@ -268,7 +268,7 @@ func TestAFailureOfTheFirstLeavesTheGroupTogether(t *testing.T) {
 	if r := w.start(p.Operations[1].ID); r == nil {
 		t.Error("the second leaves before the first has arrived")
 	}
-	if to, _ := NextHost(w.st, w.obs, testTime, &p.Operations[0]); to != "" {
+	if to, _ := nextHost(w.st, w.obs, testTime, &p.Operations[0]); to != "" {
 		t.Errorf("it would go to %s without the others", to)
 	}
 	w.fails(p.Operations[0].ID)

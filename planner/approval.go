@@ -22,7 +22,6 @@ const (
 
 // The default cap is the larger of these two. A fleet of fewer than forty instances may lose the use of one.
 const (
-	DefaultCapCount = state.DefaultCapCount
 	DefaultCapShare = state.DefaultCapPercent / 100.0
 )
 
@@ -45,7 +44,7 @@ type Cap struct {
 func (c Cap) Of(existing int) int {
 	count, share := c.Count, c.Share
 	if count == 0 && share == 0 {
-		count, share = DefaultCapCount, DefaultCapShare
+		count, share = state.DefaultCapCount, DefaultCapShare
 	}
 	return max(count, int(float64(share*float64(existing))+rounding))
 }
@@ -110,7 +109,7 @@ func judgeBesidesMemory(p *plan.Plan, policy Policy) Verdict {
 	default:
 		reasons = append(reasons, describeUnsafe(p)...)
 	}
-	if slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeRestored }) {
+	if slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeRestored }) {
 		reasons = append(reasons, "the record was restored, and guests may have changed on purpose since")
 	}
 	if i := slices.IndexFunc(p.Changes, isRefill); i >= 0 {
@@ -302,7 +301,7 @@ func countsAgainstCap(ch *plan.Change) bool {
 		plan.ActCheckReady:
 		return false
 	case plan.ActMigrateLive, plan.ActMigrateCold:
-		serves := ch.Reason.Code == plan.ReasonHostDrain || ch.Reason.Code == plan.ReasonHop || ch.Reason.Code == ReasonMakeRoom
+		serves := ch.Reason.Code == plan.ReasonHostDrain || ch.Reason.Code == plan.ReasonHop || ch.Reason.Code == plan.ReasonMakeRoom
 		return !serves || ch.Interrupts
 	}
 	return ch.Interrupts || !plan.IsDrift(ch.Reason.Code)

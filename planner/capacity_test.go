@@ -19,7 +19,7 @@ func TestCapacityAndSurvivalAgreeWithPlans(t *testing.T) {
 		w, s := crowdedFleet(r)
 		w.resize(int64(len(s.Instances)+rapid.SampledFrom([]int{1000, 3}).Draw(r, "pool")) << 10)
 		c := CapacityOf(w.st, w.obs, "")
-		row := c.Flavors[slices.IndexFunc(c.Flavors, func(f FlavorCapacity) bool { return f.Flavor == "g2" })]
+		row := c.Flavors[slices.IndexFunc(c.Flavors, func(f plan.FlavorCapacity) bool { return f.Flavor == "g2" })]
 		crowd := withNew(s, slices.Repeat([]int{2}, 60)...)
 		if n := w.plan(crowd, plan.Options{}).Summary.Create; n != row.Now {
 			r.Fatalf("%d are created: %+v", n, row)
@@ -51,7 +51,7 @@ func TestSurvivalBlocksOnlyWhatTakesTheReserve(t *testing.T) {
 		"create": withNew(s, 8), "drain": drain(s, "h3", spec.ModeDrain),
 		"tenant": tenantSpec("shop", many("web", "two", 4)...),
 	} {
-		if m := w.plan(next, plan.Options{}).Blocked(); m == nil || m.Code != CodeSurvival {
+		if m := w.plan(next, plan.Options{}).Blocked(); m == nil || m.Code != plan.CodeSurvival {
 			t.Errorf("%s: %+v", name, m)
 		}
 	}

@@ -13,17 +13,6 @@ import (
 // NextBackup returns the earliest time after now at which a backup becomes due, or the zero time if there is none.
 func NextBackup(st state.State, now time.Time) time.Time { return snapshot.NextBackup(st, now) }
 
-// BackupDueTimes yields each placed instance that has a backup block, with the time at which its next backup is due.
-func BackupDueTimes(st state.State) iter.Seq2[*spec.Instance, time.Time] {
-	return func(yield func(*spec.Instance, time.Time) bool) {
-		for turn := range snapshot.Turns(st) {
-			if in := st.Desired.Index.Instances[turn.Address]; in != nil && !yield(in, turn.Due) {
-				return
-			}
-		}
-	}
-}
-
 // BackupTurn says when something with a backup block is backed up.
 type BackupTurn = snapshot.Turn
 

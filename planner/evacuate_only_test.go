@@ -56,7 +56,7 @@ func (w *testFleet) silence(a spec.Address, stages ...state.FenceStage) {
 func (w *testFleet) switchOff(a spec.Address) { w.silence(a, state.HostFencing, state.HostFenced) }
 
 // evacuate plans an evacuation and approves it.
-func (w *testFleet) evacuate(e Evacuation) *plan.Plan {
+func (w *testFleet) evacuate(e plan.Evacuation) *plan.Plan {
 	p := Compute(w.st, w.obs, w.now(), plan.Options{Evacuate: &e})
 	w.must(state.Command{Approve: &state.Approve{Stack: "default", Base: p.Base, Operations: p.Operations,
 		Cancel: p.Cancel, Request: fmt.Sprint("r", w.st.Approvals), Planned: w.st.Index}})
@@ -141,7 +141,7 @@ func TestEvacuationPlans(t *testing.T) {
 			stop(w, s)
 			w.start(w.pending()[0])
 			h1 := []spec.Address{"h1"}
-			p := Compute(w.st, w.obs, w.now(), plan.Options{Lose: h1, Evacuate: &Evacuation{Of: h1}})
+			p := Compute(w.st, w.obs, w.now(), plan.Options{Lose: h1, Evacuate: &plan.Evacuation{Of: h1}})
 			if p.Summary.Evacuate != 1 {
 				w.t.Fatal("fencing would be in vain: ", allThatIsSaid(p))
 			}
@@ -165,7 +165,7 @@ func TestEvacuationPlans(t *testing.T) {
 				c.before(w, s)
 			}
 			w.switchOff("host.h1")
-			e := Evacuation{Of: []spec.Address{cmp.Or(c.of, "host.h1")}, To: c.to}
+			e := plan.Evacuation{Of: []spec.Address{cmp.Or(c.of, "host.h1")}, To: c.to}
 			p := w.evacuate(e)
 			if got := describeOperations(p); got != c.want || len(p.Cancel) != c.withdrawn ||
 				!strings.Contains(allThatIsSaid(p), c.says) {
@@ -189,7 +189,7 @@ func TestEvacuationCoversAllStacks(t *testing.T) {
 		w.st.Objects = w.st.Objects.With(string(in.Address),
 			&state.Object{Address: in.Address, Block: state.Block{Instance: &in}, Change: &state.Change{Ask: "reboot"}})
 	}
-	e := Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
+	e := plan.Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
 	if p := Compute(w.st, w.obs, w.now(), plan.Options{Evacuate: &e, Tenant: "shop"}); p.Blocked() == nil {
 		t.Error("a tenant may evacuate a host")
 	}
@@ -251,7 +251,7 @@ func TestRestoreOnHostLoss(t *testing.T) {
 			}
 			w.switchOff("host.h1")
 			w.silence("host.h3")
-			for _, p := range []*plan.Plan{w.replan(), w.evacuate(Evacuation{Of: []spec.Address{"h1"}})} {
+			for _, p := range []*plan.Plan{w.replan(), w.evacuate(plan.Evacuation{Of: []spec.Address{"h1"}})} {
 				if got := append(p.Operations, state.Operation{})[0].Kind; got != c.want || len(p.Errors) > 0 ||
 					!strings.Contains(allThatIsSaid(p), c.says) {
 					t.Errorf("got %q: %s", got, allThatIsSaid(p))
@@ -293,7 +293,7 @@ func TestPriorityDecidesWhoComesBack(t *testing.T) {
 		for _, in := range s.Instances {
 			w.backUp(string(in.Address), 1)
 		}
-		e := Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
+		e := plan.Evacuation{Of: []spec.Address{"host.h1", "host.h2"}}
 		w.checkForecast()
 		whatIf := Compute(w.st, w.obs, w.now(), plan.Options{Evacuate: &e, Lose: e.Of})
 		w.switchOff("host.h1")

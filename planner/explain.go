@@ -14,9 +14,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Outdated is a guest that differs from its block in attributes which only a rebuild applies.
-type Outdated = plan.Outdated
-
 // Explanation states why an instance is on its host, or why it goes to another.
 type Explanation struct {
 	Address  spec.Address

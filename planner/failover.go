@@ -16,26 +16,19 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The types of FailoverOf. Package [plan] describes each.
-type (
-	FailoverOptions = plan.FailoverOptions
-	Failover        = plan.Failover
-	GuestFailover   = plan.GuestFailover
-)
-
 // FailoverOf says for each host which guests would come back by themselves if it alone died now, and why the others
 // would not. It goes by the applied spec. An external scheduler isn't asked, and no guest is inspected.
-func FailoverOf(st state.State, obs *observed.Fleet, now time.Time, o FailoverOptions) []Failover {
+func FailoverOf(st state.State, obs *observed.Fleet, now time.Time, o plan.FailoverOptions) []plan.Failover {
 	all := rehearseLosses(st, obs, now, o)
 	markWork(st, all)
-	if slices.ContainsFunc(all, func(f Failover) bool { return slices.ContainsFunc(f.Guests, f.Strands) }) {
+	if slices.ContainsFunc(all, func(f plan.Failover) bool { return slices.ContainsFunc(f.Guests, f.Strands) }) {
 		markMaintenance(st, obs, now, o, all)
 	}
 	return all
 }
 
-func rehearseLosses(st state.State, obs *observed.Fleet, now time.Time, o FailoverOptions) (all []Failover) {
-	given := input.New(st, obs, now, plan.Options{Evacuate: &Evacuation{}, Explain: o.Host != ""})
+func rehearseLosses(st state.State, obs *observed.Fleet, now time.Time, o plan.FailoverOptions) (all []plan.Failover) {
+	given := input.New(st, obs, now, plan.Options{Evacuate: &plan.Evacuation{}, Explain: o.Host != ""})
 	d := surveyDecided(given)
 	mover := relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out)
 	budget, answering, silent := placement.NewBudget(4*placement.SearchWork), 0, 0
@@ -50,7 +43,7 @@ func rehearseLosses(st state.State, obs *observed.Fleet, now time.Time, o Failov
 		if h.Spec == nil || h.Address() != o.Host && (o.Host != "" || len(given.InstancesOn(h.Address())) == 0) {
 			continue
 		}
-		f := Failover{Host: h.Address(), Name: h.Name(), Obstacles: findFenceObstacles(st, h, o),
+		f := plan.Failover{Host: h.Address(), Name: h.Name(), Obstacles: findFenceObstacles(st, h, o),
 			Guests: mover.Rehearse(h, budget)}
 		dead := silent
 		if h.Reachable {
@@ -59,7 +52,7 @@ func rehearseLosses(st state.State, obs *observed.Fleet, now time.Time, o Failov
 		if total := answering + silent; isWatched(st, h) && (dead == total || dead > 1 && 2*dead >= total) {
 			f.Obstacles = append(f.Obstacles, fmt.Sprintf("storm brake: %d of %d hosts would be silent", dead, total))
 		}
-		if len(f.Obstacles) == 0 && !slices.ContainsFunc(f.Guests, func(g GuestFailover) bool {
+		if len(f.Obstacles) == 0 && !slices.ContainsFunc(f.Guests, func(g plan.GuestFailover) bool {
 			in, _ := st.Instances.Get(string(g.Address))
 			return g.To != "" && !in.Stopped
 		}) {
@@ -82,7 +75,7 @@ func isWatched(st state.State, h *fleet.Host) bool {
 	return stage != state.RollEmpty && stage != state.RollBack
 }
 
-func findFenceObstacles(st state.State, h *fleet.Host, o FailoverOptions) (all []string) {
+func findFenceObstacles(st state.State, h *fleet.Host, o plan.FailoverOptions) (all []string) {
 	switch {
 	case h.Mode() == spec.ModeFenced:
 		return []string{"it is fenced already"}

@@ -94,7 +94,7 @@ func findUnabsorbed(st state.State, obs *observed.Fleet) []string {
 }
 
 // markWork sets Passing for the guests that wait for an operation of their own, or for their replica to be filled.
-func markWork(st state.State, all []Failover) {
+func markWork(st state.State, all []plan.Failover) {
 	isWorkedOn := map[spec.Address]bool{}
 	for op := range st.Open() {
 		isWorkedOn[op.Instance] = isWorkedOn[op.Instance] || !op.MakesBackup()
@@ -115,7 +115,7 @@ func markWork(st state.State, all []Failover) {
 }
 
 // markMaintenance sets Passing for the guests that would come back if all drains and the roll were over.
-func markMaintenance(st state.State, obs *observed.Fleet, now time.Time, o FailoverOptions, all []Failover) {
+func markMaintenance(st state.State, obs *observed.Fleet, now time.Time, o plan.FailoverOptions, all []plan.Failover) {
 	crowded := findCrowded(st)
 	st, obs, ok := endMaintenance(st, obs)
 	if !ok {

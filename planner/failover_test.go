@@ -14,7 +14,7 @@ import (
 func TestFailover(t *testing.T) {
 	type world struct {
 		*testFleet
-		*FailoverOptions
+		*plan.FailoverOptions
 	}
 	for want, change := range map[string]func(world){
 		"[] [{instance.b 5 evacuated h2":       func(world) {},
@@ -45,7 +45,7 @@ func TestFailover(t *testing.T) {
 		})
 		w.must(state.Command{NoteFenceChecks: &state.NoteFenceChecks{Host: "host.h1", URI: s.Hosts[0].URI,
 			Checks: []state.FenceCheck{{ID: w.st.FenceDevices(&s.Hosts[0])[0].ID, Trusted: true}}}})
-		o := FailoverOptions{Host: "host.h1", Served: true}
+		o := plan.FailoverOptions{Host: "host.h1", Served: true}
 		change(world{w, &o})
 		if got := fmt.Sprint(FailoverOf(w.st, w.obs, w.now(), o)); !strings.Contains(got, want) {
 			t.Errorf("got %s, want %q", got, want)
@@ -56,7 +56,7 @@ func TestFailover(t *testing.T) {
 // checkForecast compares FailoverOf with the evacuation of each host.
 func (w *testFleet) checkForecast() {
 	w.t.Helper()
-	for _, f := range FailoverOf(w.st, w.obs, w.now(), FailoverOptions{}) {
+	for _, f := range FailoverOf(w.st, w.obs, w.now(), plan.FailoverOptions{}) {
 		var back []string
 		for _, g := range f.Guests {
 			if g.To != "" {
@@ -64,7 +64,7 @@ func (w *testFleet) checkForecast() {
 			}
 		}
 		lost := []spec.Address{f.Host}
-		p := Compute(w.st, w.obs, w.now(), plan.Options{Lose: lost, Evacuate: &Evacuation{Of: lost}})
+		p := Compute(w.st, w.obs, w.now(), plan.Options{Lose: lost, Evacuate: &plan.Evacuation{Of: lost}})
 		if !slices.EqualFunc(back, p.Operations, func(a string, op state.Operation) bool {
 			return a == op.Instance.Short()
 		}) {

@@ -1,12 +1,6 @@
 package planner
 
-import (
-	"github.com/novaplan/novaplan/planner/plan"
-	"github.com/novaplan/novaplan/spec"
-)
-
-// Evacuation restricts a plan to bringing back the guests of fenced hosts.
-type Evacuation = plan.Evacuation
+import "github.com/novaplan/novaplan/spec"
 
 // FenceRequest is an operator's request to fence a host, or to take it back.
 type FenceRequest struct {

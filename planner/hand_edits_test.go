@@ -5,21 +5,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 var (
 	titlePatch = spec.XMLEdit{Add: "/domain", XML: "<title>${a}</title>"}
-	titleEdit  = HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch}
-	liveEdit   = HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch, Live: true}
-	tiedEdit   = HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch, Tied: true}
-	sizeEdit   = HandEdit{Path: "/domain/maxMemory/@slots", Found: "32", Wanted: "16"}
+	titleEdit  = observed.HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch}
+	liveEdit   = observed.HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch, Live: true}
+	tiedEdit   = observed.HandEdit{Path: "/domain/title", Found: titlePatch.XML, Patch: titlePatch, Tied: true}
+	sizeEdit   = observed.HandEdit{Path: "/domain/maxMemory/@slots", Found: "32", Wanted: "16"}
 )
 
 func TestHandEditIsShownWithBothWays(t *testing.T) {
 	w, s, in, d := singleInstance(t)
-	d.Edits = []HandEdit{titleEdit, sizeEdit}
+	d.Edits = []observed.HandEdit{titleEdit, sizeEdit}
 	p := w.plan(s, plan.Options{})
 	want := []plan.AttributeChange{
 		{Name: "title", Old: titlePatch.XML, New: "(absent)"}, {Name: "maxMemory/@slots", Old: "32", New: "16"},
@@ -36,20 +37,20 @@ func TestHandEditIsShownWithBothWays(t *testing.T) {
 		t.Errorf("left alone: %+v, %q", p.Changes, Difference(d, in))
 	}
 
-	d.Edits = []HandEdit{titleEdit}
+	d.Edits = []observed.HandEdit{titleEdit}
 	p = w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].XMLPatch = []spec.XMLEdit{titlePatch} }), plan.Options{})
-	if len(p.Operations) != 1 || UndoesEdits(&p.Operations[0]) || slices.Contains(codes(p.Warnings), CodeHandEdit) {
+	if len(p.Operations) != 1 || UndoesEdits(&p.Operations[0]) || slices.Contains(codes(p.Warnings), plan.CodeHandEdit) {
 		t.Errorf("with the patch: %+v", p.Changes)
 	}
 
-	d.Edits = []HandEdit{{Path: "/domain/title", Live: true, Undone: true}}
+	d.Edits = []observed.HandEdit{{Path: "/domain/title", Live: true, Undone: true}}
 	if p := w.plan(s, plan.Options{}); !p.Empty() || !slices.Contains(codes(p.Warnings), plan.CodeNextStart) {
 		t.Errorf("undone: %+v, %+v", p.Changes, p.Warnings)
 	}
 }
 
 func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
-	edits := []HandEdit{titleEdit, liveEdit, tiedEdit, sizeEdit}
+	edits := []observed.HandEdit{titleEdit, liveEdit, tiedEdit, sizeEdit}
 	for name, c := range map[string]struct {
 		ask   plan.Ask
 		edit  func(*spec.Instance)
@@ -68,7 +69,7 @@ func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for i, e := range edits {
 				w, s, _, d := singleInstance(t)
-				d.Edits = []HandEdit{e}
+				d.Edits = []observed.HandEdit{e}
 				o := plan.Options{Leave: []string{plan.ReasonFoundChanged}}
 				if c.edit != nil {
 					s = edit(s, func(s *spec.Spec) { c.edit(&s.Instances[0]) })
@@ -90,7 +91,8 @@ func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
 func TestAutostartOfABuiltGuest(t *testing.T) {
 	w, s, _, d := singleInstance(t)
 	d.Autostart = true
-	if p := w.plan(s, plan.Options{}); len(p.Operations) != 1 || !OnlyEndsAutostart(&p.Operations[0]) {
+	if p := w.plan(s, plan.Options{}); len(p.Operations) != 1 ||
+		p.Operations[0].Reason.Code != plan.ReasonFoundAutostart || !plan.KeepsDefinition(&p.Operations[0]) {
 		t.Errorf("got %+v", p.Changes)
 	}
 	if got := Refreshes(w.st, w.obs); len(got) != 1 {

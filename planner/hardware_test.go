@@ -278,7 +278,7 @@ func TestHardwareInMaintenance(t *testing.T) {
 			t.Errorf("capacity %+v, want %v", f, n)
 		}
 	}
-	if p := w.plan(s, plan.Options{Roll: &RollOptions{}}); len(p.Waves) != 3 {
+	if p := w.plan(s, plan.Options{Roll: &plan.RollOptions{}}); len(p.Waves) != 3 {
 		t.Errorf("two hosts are needed at any time, but: %+v %+v", p.Waves, p.Errors)
 	}
 	if p := w.approve(s, plan.Options{Rebalance: &spec.Rebalance{}}); len(p.Operations) == 0 {

@@ -57,7 +57,7 @@ func TestAGuestMovesColdOffAHostThatARollIsEmptying(t *testing.T) {
 		s := fleetSpec(2, inst("one", "small"))
 		w := newTestFleet(t, s)
 		w.converge(s)
-		w.setWave([]Wave{{Hosts: []spec.Address{w.at("instance.one")}}}, 0, c.stage, false)
+		w.setWave([]plan.Wave{{Hosts: []spec.Address{w.at("instance.one")}}}, 0, c.stage, false)
 		p := w.plan(s, plan.Options{Asks: []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.one", Cold: c.cold}}})
 		if moves := p.Blocked() == nil && len(p.Changes) == 1; moves != c.moves {
 			t.Errorf("%+v: %+v, blocked by %+v", c, p.Changes, p.Blocked())

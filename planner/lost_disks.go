@@ -11,9 +11,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Absence holds the recorded files that the listing of a pool lacked.
-type Absence = observed.Absence
-
 // AdviseWithoutBase returns the sentences that lead out if the backing file of an instance's disk is gone for good.
 func AdviseWithoutBase(st state.State, in *state.Instance, d state.Disk, isActive bool) string {
 	return survey.AdviseWithoutBase(st, in, d, isActive)

@@ -28,35 +28,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The types of maintenance and capacity. Packages [plan] and [observed] describe each.
-type (
-	RollOptions    = plan.RollOptions
-	Wave           = plan.Wave
-	Rollout        = plan.Rollout
-	Survival       = plan.Survival
-	Balance        = plan.Balance
-	HostBalance    = plan.HostBalance
-	Capacity       = plan.Capacity
-	FlavorCapacity = plan.FlavorCapacity
-	Load           = observed.Load
-)
-
-// Their reasons and codes.
-const (
-	ReasonMakeRoom  = plan.ReasonMakeRoom
-	ReasonRebalance = plan.ReasonRebalance
-	ReasonRoll      = plan.ReasonRoll
-	CodeNotTogether = plan.CodeNotTogether
-	CodeSearchLimit = plan.CodeSearchLimit
-	CodeMakeRoom    = plan.CodeMakeRoom
-	CodeSurvival    = plan.CodeSurvival
-	CodeUnmovable   = plan.CodeUnmovable
-	CodeRolling     = plan.CodeRolling
-	CodeNoHost      = plan.CodeNoHost
-	CodeGainMissed  = plan.CodeGainMissed
-	CodeSoftGroup   = plan.CodeSoftGroup
-)
-
 // decided is the fleet as the approved operations will leave it.
 type decided struct {
 	out     *draft.Draft
@@ -100,7 +71,7 @@ func keepSurvival(given *input.Given, p *plan.Plan) *plan.Plan {
 		with.Options.Rebalance, rebalance.MaxMoves = &rebalance, cmp.Or(moves, -1)
 		p := planMaintenance(&with)
 		p.Warnings = append(p.Warnings,
-			plan.Message{Code: CodeSurvival, Summary: "further moves are left out, because they would break N+1"})
+			plan.Message{Code: plan.CodeSurvival, Summary: "further moves are left out, because they would break N+1"})
 		return p
 	}
 	failing := limited(0).Survival.Failing
@@ -136,7 +107,7 @@ func finishPlan(
 
 // CapacityOf counts how many more instances of each flavor fit, with their disks in a pool. Without one it takes the
 // pool that most instances use. An external scheduler isn't asked.
-func CapacityOf(st state.State, obs *observed.Fleet, pool spec.Address) *Capacity {
+func CapacityOf(st state.State, obs *observed.Fleet, pool spec.Address) *plan.Capacity {
 	given := input.New(st, obs, time.Time{}, plan.Options{})
 	d := surveyDecided(given)
 	return capacity.Count(given, d.hosts, d.picker, d.future, d.out, pool)

@@ -82,10 +82,10 @@ func TestRebalance(t *testing.T) {
 func TestAServerMovesNoGuestBackAndForth(t *testing.T) {
 	w, _ := filledFleet(t, []int{2, 2}, []int{2})
 	byLoad := func(busy ...string) *plan.Plan {
-		o := plan.Options{Unasked: true, Rebalance: &spec.Rebalance{By: spec.ByLoad}, Loads: map[string]Load{}}
+		o := plan.Options{Unasked: true, Rebalance: &spec.Rebalance{By: spec.ByLoad}, Loads: map[string]observed.Load{}}
 		for _, name := range busy {
 			in, _ := w.st.Instances.Get("instance." + name)
-			o.Loads[in.UUID] = Load{CPUs: 1}
+			o.Loads[in.UUID] = observed.Load{CPUs: 1}
 		}
 		defer w.run()
 		return w.maintain(o)
@@ -112,7 +112,7 @@ func TestRebalancingIsSafe(t *testing.T) {
 }
 
 // setWave records a roll whose wave n, from 0, is at a stage.
-func (w *testFleet) setWave(waves []Wave, n int, stage state.RollStage, makeRoom bool) {
+func (w *testFleet) setWave(waves []plan.Wave, n int, stage state.RollStage, makeRoom bool) {
 	c := &state.SetRoll{Roll: &state.Roll{MakeRoom: makeRoom}}
 	if w.st.Roll != nil {
 		c.Version = w.st.Roll.Version
@@ -135,8 +135,8 @@ func TestWavesAreCarriedOutAsProven(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		w, s := crowdedFleet(r)
 		o := plan.Options{MakeRoom: rapid.Bool().Draw(r, "room"),
-			Roll: &RollOptions{Max: rapid.IntRange(0, 2).Draw(r, "max"), StopUnmovable: true}}
-		proof, next, hosts := Compute(w.st, w.obs, w.now(), o), plan.Options{Roll: &RollOptions{Continue: true}}, 0
+			Roll: &plan.RollOptions{Max: rapid.IntRange(0, 2).Draw(r, "max"), StopUnmovable: true}}
+		proof, next, hosts := Compute(w.st, w.obs, w.now(), o), plan.Options{Roll: &plan.RollOptions{Continue: true}}, 0
 		for n, wave := range proof.Waves {
 			w.setWave(proof.Waves, n, state.RollDraining, o.MakeRoom)
 			if got := w.maintain(next).Summary; got.Live != wave.Moves || got.Interrupt != len(wave.Stops) {
@@ -163,8 +163,8 @@ func TestWavesAreCarriedOutAsProven(t *testing.T) {
 
 func TestWaves(t *testing.T) {
 	w, s := filledFleet(t, []int{8}, []int{8}, []int{8}, []int{8})
-	waves := func(o RollOptions) *plan.Plan { return Compute(w.st, w.obs, w.now(), plan.Options{Roll: &o}) }
-	if most, one := waves(RollOptions{}), waves(RollOptions{Max: 1}); len(most.Waves) != 2 || len(one.Waves) != 4 {
+	waves := func(o plan.RollOptions) *plan.Plan { return Compute(w.st, w.obs, w.now(), plan.Options{Roll: &o}) }
+	if most, one := waves(plan.RollOptions{}), waves(plan.RollOptions{Max: 1}); len(most.Waves) != 2 || len(one.Waves) != 4 {
 		t.Errorf("%+v, %+v", most.Waves, one.Waves)
 	}
 	w.converge(edit(s, func(s *spec.Spec) {
@@ -174,12 +174,12 @@ func TestWaves(t *testing.T) {
 		}
 		s.Instances[3].State = spec.Stopped
 	}))
-	wantMessage(t, waves(RollOptions{}), "3 running guests can't move\ninstance.h1-0 on h1: fits on no other host")
-	if p := waves(RollOptions{StopUnmovable: true}); len(p.Waves) != 3 || p.Blocked() != nil {
+	wantMessage(t, waves(plan.RollOptions{}), "3 running guests can't move\ninstance.h1-0 on h1: fits on no other host")
+	if p := waves(plan.RollOptions{StopUnmovable: true}); len(p.Waves) != 3 || p.Blocked() != nil {
 		t.Errorf("members of a group are down together: %+v", p.Waves)
 	}
 	w.obs.Hosts["host.h4"].Domains = append(w.obs.Hosts["host.h4"].Domains, observed.Domain{Name: "theirs", Power: observed.PowerRunning})
-	if m := waves(RollOptions{StopUnmovable: true}).Blocked(); m == nil || m.Code != plan.CodeForeignGuests {
+	if m := waves(plan.RollOptions{StopUnmovable: true}).Blocked(); m == nil || m.Code != plan.CodeForeignGuests {
 		t.Errorf("%+v", m)
 	}
 }
@@ -187,7 +187,7 @@ func TestWaves(t *testing.T) {
 func TestAnEarlierWaveMakesNoGuestUnmovable(t *testing.T) {
 	w, s := filledFleet(t, []int{2}, []int{12}, []int{4})
 	w.converge(drain(s, "h1", spec.ModeCordon))
-	p := Compute(w.st, w.obs, w.now(), plan.Options{Roll: &RollOptions{Hosts: []spec.Address{"h1", "h2"}, Max: 1}})
+	p := Compute(w.st, w.obs, w.now(), plan.Options{Roll: &plan.RollOptions{Hosts: []spec.Address{"h1", "h2"}, Max: 1}})
 	if len(p.Waves) != 2 || len(p.Errors) > 0 {
 		t.Errorf("%+v %s", p.Waves, messagesOf(p))
 	}
@@ -273,7 +273,7 @@ func BenchmarkMaintenance(b *testing.B) {
 		})
 		b.Run(fmt.Sprint("failover/", hosts), func(b *testing.B) {
 			for b.Loop() {
-				FailoverOf(w.st, w.obs, testTime, FailoverOptions{})
+				FailoverOf(w.st, w.obs, testTime, plan.FailoverOptions{})
 			}
 		})
 		run := func(name string, o plan.Options) {
@@ -282,8 +282,8 @@ func BenchmarkMaintenance(b *testing.B) {
 		}
 		run("spread", plan.Options{Rebalance: &spec.Rebalance{}})
 		run("pack", plan.Options{Rebalance: &spec.Rebalance{Strategy: spec.Pack}})
-		run("roll-max10", plan.Options{Roll: &RollOptions{Max: 10}})
-		run("roll-max0", plan.Options{Roll: &RollOptions{}})
+		run("roll-max10", plan.Options{Roll: &plan.RollOptions{Max: 10}})
+		run("roll-max0", plan.Options{Roll: &plan.RollOptions{}})
 	}
 }
 
@@ -302,7 +302,7 @@ func TestPackSaysThatItGaveUp(t *testing.T) {
 	for hosts, want := range map[int]bool{5: false, 30: true} {
 		w, _ := filledFleet(t, append(slices.Repeat([][]int{{10}}, hosts), []int{1, 1})...)
 		p := w.maintain(plan.Options{Rebalance: &spec.Rebalance{Strategy: spec.Pack}})
-		if slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeSearchLimit }) != want {
+		if slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeSearchLimit }) != want {
 			t.Errorf("%d hosts: %s", hosts, messagesOf(p))
 		}
 	}

@@ -21,7 +21,7 @@ func TestMovesNeedNoRoomInASharedPool(t *testing.T) {
 			if c := CapacityOf(w.st, w.obs, ""); len(c.Survival.Failing) > 0 || c.Flavors[0].Now != 0 {
 				t.Errorf("capacity: %+v", c)
 			}
-			for _, o := range []plan.Options{{Lose: []spec.Address{"host.h1"}}, {Roll: &RollOptions{}}} {
+			for _, o := range []plan.Options{{Lose: []spec.Address{"host.h1"}}, {Roll: &plan.RollOptions{}}} {
 				if p := Compute(w.st, w.obs, w.now(), o); len(p.Errors)+len(p.Unplaced) > 0 {
 					t.Errorf("%+v: %v", o, messagesOf(p))
 				}

@@ -17,22 +17,15 @@ import (
 type Retry struct {
 	Host      spec.Address // "" if there is none, or if there are errors
 	Placement *placement.Placement
-	Errors    []plan.Message  // failures of the spec's own filters and weighers, or of its external scheduler
-	Questions *external.Call  // see Plan.Questions
-	Decision  *state.Decision // nil if the record can't have one
+	Errors    []plan.Message // failures of the spec's own filters and weighers, or of its external scheduler
+	Questions *external.Call // see Plan.Questions
+	Decision  *state.Decision
 	// Assignment and KeptAssignment are the hardware on Host, for state.Retarget.
 	Assignment, KeptAssignment *hardware.Assignment
 }
 
-// NextHost returns the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
-// host that the operation has tried. If none is left, it returns "" and the placement explains why. A spec with an
-// external scheduler needs PlanRetry instead, and so does an operation with an assignment.
-func NextHost(st state.State, obs *observed.Fleet, now time.Time, op *state.Operation) (spec.Address, *placement.Placement) {
-	r := PlanRetry(st, obs, now, op, external.Answers{})
-	return r.Host, r.Placement
-}
-
-// PlanRetry is NextHost with the answers of an external scheduler.
+// PlanRetry chooses the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
+// host that the operation has tried. answers are those of an external scheduler.
 func PlanRetry(st state.State, obs *observed.Fleet, now time.Time, op *state.Operation, answers external.Answers) Retry {
 	picker := surveyDecided(input.New(st, obs, now, plan.Options{Unasked: true, Answers: answers, Decisions: true})).picker
 	var r Retry

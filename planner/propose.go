@@ -131,24 +131,3 @@ func withKnownDigests(st state.State, proposed *spec.Spec, tenant string) *spec.
 	}
 	return &with
 }
-
-// TargetSpec returns base with only the targeted addresses taken from proposed, together with the blocks that they
-// refer to and base lacks. A block that needs an excluded one is excluded too, and the rest of base keeps the blocks
-// that it refers to. A renamed block can be selected by either address. The result is in the order of proposed,
-// followed by the blocks that only base has.
-func TargetSpec(base, proposed *spec.Spec, targets, exclude []spec.Address) *spec.Spec {
-	return target.Select(base, proposed, targets, exclude)
-}
-
-// DestroySpec returns base without the targeted instances, volumes and snapshots. Without targets and exclusions it
-// also drops the hosts, which are released once nothing of ours is left on them.
-func DestroySpec(base *spec.Spec, targets, exclude []spec.Address) *spec.Spec {
-	return target.Destroy(base, targets, exclude)
-}
-
-// RebuildSpec returns base with the image and the config drive data of the asked instances taken from proposed. Locks
-// and prevent_destroy in proposed apply too; its other edits are left for the next plan. An asked instance that
-// proposed lacks is left out, which blocks the plan.
-func RebuildSpec(base, proposed *spec.Spec, asks []plan.Ask) *spec.Spec {
-	return target.Rebuild(base, proposed, asks)
-}

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -336,7 +338,7 @@ func TestNextHostLeavesOutTheTried(t *testing.T) {
 	}
 	for i, want := range []spec.Address{"host.h2", "host.h3", ""} {
 		op, _ := w.st.Operations.Get(create.ID)
-		got, why := NextHost(w.st, w.obs, testTime, op)
+		got, why := nextHost(w.st, w.obs, testTime, op)
 		if got != want {
 			t.Fatalf("try %d: %q, want %q (%+v)", i, got, want, why)
 		}
@@ -389,4 +391,10 @@ func TestHalfMigratedGuestIsNotResumed(t *testing.T) {
 	if p := w.replan(); len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{plan.CodeSplitBrain}) {
 		t.Errorf("after post-copy: %+v", p)
 	}
+}
+
+// nextHost returns the host on which a failed operation is tried again, or says why there is none.
+func nextHost(st state.State, obs *observed.Fleet, now time.Time, op *state.Operation) (spec.Address, *placement.Placement) {
+	r := PlanRetry(st, obs, now, op, external.Answers{})
+	return r.Host, r.Placement
 }

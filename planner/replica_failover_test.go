@@ -119,7 +119,7 @@ func TestFailoverToAReplica(t *testing.T) {
 				!strings.Contains(allThatIsSaid(asked), c.refuses) {
 				t.Errorf("on request it gets %q: %s", describeReturn(asked), allThatIsSaid(asked))
 			}
-			for _, p := range []*plan.Plan{w.replan(), w.evacuate(Evacuation{Of: []spec.Address{"h1"}})} {
+			for _, p := range []*plan.Plan{w.replan(), w.evacuate(plan.Evacuation{Of: []spec.Address{"h1"}})} {
 				if describeReturn(p) != c.want || !strings.Contains(allThatIsSaid(p), c.says) {
 					t.Errorf("got %q: %s", describeReturn(p), allThatIsSaid(p))
 				}
@@ -158,7 +158,7 @@ func TestCapacityKnowsReplicas(t *testing.T) {
 		if s := CapacityOf(w.st, w.obs, "").Survival; fmt.Sprint(s.Failing, s.OnReplica) != c.survival {
 			t.Errorf("got %+v, want %s", s, c.survival)
 		}
-		if got := fmt.Sprint(FailoverOf(w.st, w.obs, w.now(), FailoverOptions{})); !strings.Contains(got, c.output) {
+		if got := fmt.Sprint(FailoverOf(w.st, w.obs, w.now(), plan.FailoverOptions{})); !strings.Contains(got, c.output) {
 			t.Errorf("got %s, want %q", got, c.output)
 		}
 	}

@@ -403,7 +403,7 @@ func TestAFailedMoveOntoAReplicaIsRepeatedOnce(t *testing.T) {
 		if refused := w.start(op.ID); refused != nil || !op.OntoReplica {
 			t.Fatalf("%+v: %v", op, refused)
 		}
-		if to, _ := NextHost(w.st, w.obs, w.now(), &op); to != "" {
+		if to, _ := nextHost(w.st, w.obs, w.now(), &op); to != "" {
 			t.Fatalf("it is retried on %s, unreviewed", to)
 		}
 		w.must(state.Command{Finish: &state.Finish{Operation: op.ID, Epoch: 1, Error: "refused"}})
@@ -416,11 +416,11 @@ func TestAFailedMoveOntoAReplicaIsRepeatedOnce(t *testing.T) {
 func TestRollOfReplicatedGuestsCopiesNoDisk(t *testing.T) {
 	for _, on := range [][]int{{1, 2}, {1, 1, 2, 2}, {1, 1, 2, 2, 3, 3, 4, 4}} {
 		w := replicatedFleet(t, replicaSpec(slices.Max(on), many("db", "small", len(on))...), on...)
-		proof := Compute(w.st, w.obs, w.now(), plan.Options{Roll: &RollOptions{}})
+		proof := Compute(w.st, w.obs, w.now(), plan.Options{Roll: &plan.RollOptions{}})
 		ops := proof.Foreseen
 		for n, wave := range proof.Waves {
 			w.setWave(proof.Waves, n, state.RollDraining, false)
-			p := w.maintain(plan.Options{Roll: &RollOptions{Continue: true}})
+			p := w.maintain(plan.Options{Roll: &plan.RollOptions{Continue: true}})
 			wantMoves(t, p.Operations, wave.Moves, 0)
 			w.run()
 			w.checkConverged()

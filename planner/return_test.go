@@ -100,7 +100,7 @@ func TestRoomIsMadeForReturn(t *testing.T) {
 				w.converge(localSpec(3, append(kept, pinnedTo("host.h1", guest("b")))...))
 				s := localSpec(3, slices.Concat(kept, more, []spec.Instance{guest("a"), guest("b")})...)
 				p := w.plan(s, plan.Options{})
-				advises := slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeMakeRoom })
+				advises := slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeMakeRoom })
 				if !advises || len(p.Operations) > 0 {
 					t.Errorf("unasked: %+v, %+v", p.Changes, p.Warnings)
 				}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/target"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -48,7 +49,7 @@ func TestRebuildSpec(t *testing.T) {
 				spec.Secret{HMAC: []byte("new")}, "flavor.large"
 		}
 	})
-	got := RebuildSpec(base, files, []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}})
+	got := target.Rebuild(base, files, []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}})
 	a, b := got.Instances[0], got.Instances[1]
 	if a.Name != "other" || a.Metadata["role"] != "db" || string(a.UserData.HMAC) != "new" ||
 		got.Keypairs[0].PublicKey != "new" {
@@ -59,7 +60,7 @@ func TestRebuildSpec(t *testing.T) {
 		t.Errorf("more than was asked for: %+v %+v %+v", a, b, got.Hosts[0])
 	}
 	files.Instances[0].Locked, files.Instances[0].Lifecycle.PreventDestroy = "audit", true
-	if a := RebuildSpec(base, files, []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}}).Instances[0]; a.Locked ==
+	if a := target.Rebuild(base, files, []plan.Ask{{Action: plan.AskRebuild, Instance: "instance.a"}}).Instances[0]; a.Locked ==
 		"" || !a.Lifecycle.PreventDestroy {
 		t.Errorf("unprotected: %+v", a)
 	}

@@ -38,7 +38,7 @@ func TestPlanWarnsOfASlightedSoftGroup(t *testing.T) {
 					"ram": 10, "soft_affinity": multiplier, "soft_anti_affinity": multiplier,
 				}
 			}), tc.leave)
-			warns := slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == CodeSoftGroup })
+			warns := slices.ContainsFunc(p.Warnings, func(m plan.Message) bool { return m.Code == plan.CodeSoftGroup })
 			if warns != (tc.warns && multiplier == 1) || len(p.Unplaced) > 0 {
 				t.Errorf("%s at %g: %s", name, multiplier, messagesOf(p))
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/internal/target"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -70,7 +71,7 @@ func TestTargetSpec(t *testing.T) {
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
-			got := TargetSpec(tc.base, proposed, tc.target, tc.exclude)
+			got := target.Select(tc.base, proposed, tc.target, tc.exclude)
 			var hosts, others []spec.Address
 			for _, h := range got.Hosts {
 				hosts = append(hosts, h.Address)
@@ -213,7 +214,7 @@ func TestExcludedKeepsWhatItNeeds(t *testing.T) {
 	with.Networks = append(with.Networks, spec.Network{Address: "network.old"})
 	with.SecurityGroups = append(with.SecurityGroups, spec.SecurityGroup{Address: "security_group.old"})
 	with.Volumes = append(with.Volumes, spec.Volume{Address: "volume.old", Pool: "pool.volumes"})
-	got := refs.Declared(TargetSpec(with, fleetSpec(1), nil, []spec.Address{"instance.db"}))
+	got := refs.Declared(target.Select(with, fleetSpec(1), nil, []spec.Address{"instance.db"}))
 	for _, a := range append(refs.Of(&db), "pool.volumes") {
 		if a != "" && !got[a] {
 			t.Errorf("%s is gone", a)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -69,7 +68,7 @@ func TestGuestOnAKernelNameIsStoppedOnlyWithConsent(t *testing.T) {
 		f.apply()
 		const consent = `ignore_obstacles = ["vdb"]`
 		f.checkLeftOut(askOfOld(plan.AskStop), consent)
-		roll, _, err := f.c.Plan(t.Context(), nil, plan.Options{Roll: &planner.RollOptions{StopUnmovable: true}})
+		roll, _, err := f.c.Plan(t.Context(), nil, plan.Options{Roll: &plan.RollOptions{StopUnmovable: true}})
 		if err != nil || !strings.Contains(fmt.Sprint(roll.Errors), consent) {
 			t.Errorf("a roll has the errors %v (%v)", roll.Errors, err)
 		}
@@ -199,7 +198,7 @@ func TestProjectsGuestIsNotAdvisedToEditABlock(t *testing.T) {
 			t.Errorf("the transfer warns of %v", p.Warnings)
 		}
 		f.apply()
-		roll, _, err := f.c.Plan(t.Context(), nil, plan.Options{Roll: &planner.RollOptions{StopUnmovable: true}})
+		roll, _, err := f.c.Plan(t.Context(), nil, plan.Options{Roll: &plan.RollOptions{StopUnmovable: true}})
 		f.must(err)
 		if said := fmt.Sprint(roll.Errors); !strings.Contains(said, "virsh edit") || strings.Contains(said, "ignore_") {
 			t.Errorf("a roll has the errors %s", said)

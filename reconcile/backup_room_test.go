@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -98,8 +98,8 @@ type healthyServers struct {
 
 func (healthyServers) WasLeaderless() bool { return false }
 
-func (c healthyServers) Servers(context.Context) planner.Servers {
-	return slices.Repeat(planner.Servers{{Healthy: true}}, c.count)
+func (c healthyServers) Servers(context.Context) plan.Servers {
+	return slices.Repeat(plan.Servers{{Healthy: true}}, c.count)
 }
 
 func TestStreamWarnsWhereItsDeathCouldPauseTheGuest(t *testing.T) {

@@ -55,8 +55,8 @@ type Controller struct {
 	resolver     *resolve.Resolver
 	watchesHosts atomic.Bool // RunFencing is running
 
-	answers extscheduler.Memory                     // the external scheduler's answers for recent plans
-	loads   atomic.Pointer[map[string]planner.Load] // the last measurement; see withLoads
+	answers extscheduler.Memory                      // the external scheduler's answers for recent plans
+	loads   atomic.Pointer[map[string]observed.Load] // the last measurement; see withLoads
 
 	cephMeter observe.CephMeter
 

@@ -51,7 +51,7 @@ func (c *Controller) Unfence(ctx context.Context, r planner.FenceRequest) error 
 }
 
 // Evacuate plans and approves an evacuation. The plan's errors and warnings say which guests stay behind.
-func (c *Controller) Evacuate(ctx context.Context, e planner.Evacuation, by string) (*plan.Plan, error) {
+func (c *Controller) Evacuate(ctx context.Context, e plan.Evacuation, by string) (*plan.Plan, error) {
 	if err := c.checkLeader(); err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (a fleetAdapter) CheckGain(ctx context.Context, host spec.Address) error {
 	seen.BackupFolders = a.c.checkBackupFolders(ctx, st, nil)
 	lost := []spec.Address{host}
 	plan := a.c.planAndRemember(ctx, st, seen, plan.Options{
-		Lose: lost, Evacuate: &planner.Evacuation{Of: lost}, AllowPartial: true,
+		Lose: lost, Evacuate: &plan.Evacuation{Of: lost}, AllowPartial: true,
 	})
 	if blocker := plan.Blocked(); blocker != nil {
 		return errors.New(blocker.Summary)
@@ -155,7 +155,7 @@ func (a fleetAdapter) CheckGain(ctx context.Context, host spec.Address) error {
 }
 
 func (a fleetAdapter) Evacuate(ctx context.Context, hosts []spec.Address) (map[spec.Address]string, error) {
-	if _, err := a.c.Evacuate(ctx, planner.Evacuation{Of: hosts}, commit.ByController); err != nil {
+	if _, err := a.c.Evacuate(ctx, plan.Evacuation{Of: hosts}, commit.ByController); err != nil {
 		return nil, err
 	}
 	st, moving := a.c.rec.State(), map[spec.Address]bool{}

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -201,7 +202,7 @@ func (f *fleet) evacuateFirst() {
 	f.t.Helper()
 	f.world.SetCondition("kvm1", sim.Down)
 	f.must(f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1", By: "test", ByHand: true}))
-	p, err := f.c.Evacuate(f.t.Context(), planner.Evacuation{Of: []spec.Address{"host.kvm1"}}, "test")
+	p, err := f.c.Evacuate(f.t.Context(), plan.Evacuation{Of: []spec.Address{"host.kvm1"}}, "test")
 	if f.must(err); len(p.Operations) != len(f.spec.Instances) {
 		f.t.Fatal(p.Errors, p.Warnings, p.Unplaced)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
@@ -69,7 +68,7 @@ func TestBothWaysOnFromAnEdit(t *testing.T) {
 		for _, e := range f.firstDomain().Edits {
 			f.spec.Instances[0].XMLPatch = append(f.spec.Instances[0].XMLPatch, e.Patch)
 		}
-		if p := f.plan(); p.Summary.Interrupt > 0 || messageOf(p.Warnings, planner.CodeHandEdit) != "" {
+		if p := f.plan(); p.Summary.Interrupt > 0 || messageOf(p.Warnings, plan.CodeHandEdit) != "" {
 			t.Errorf("with the patches: %+v", p)
 		}
 		f.apply()

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	loops "github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
@@ -36,7 +37,7 @@ func (c *Controller) withLoads(ctx context.Context, opts plan.Options) (plan.Opt
 		return opts, err
 	}
 	hosts := c.rec.State().Whole().Hosts
-	parts, failures := make([]map[string]planner.Load, len(hosts)), make([]error, len(hosts))
+	parts, failures := make([]map[string]observed.Load, len(hosts)), make([]error, len(hosts))
 	var measuring sync.WaitGroup
 	for i := range hosts {
 		if h := seen.Hosts[hosts[i].Address]; h != nil && h.Reachable {
@@ -47,7 +48,7 @@ func (c *Controller) withLoads(ctx context.Context, opts plan.Options) (plan.Opt
 	if err := errors.Join(failures...); err != nil {
 		return opts, fmt.Errorf("measure the load: %w", err)
 	}
-	opts.Loads = map[string]planner.Load{}
+	opts.Loads = map[string]observed.Load{}
 	for _, part := range parts {
 		maps.Copy(opts.Loads, part)
 	}
@@ -55,7 +56,7 @@ func (c *Controller) withLoads(ctx context.Context, opts plan.Options) (plan.Opt
 	return opts, nil
 }
 
-func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[string]planner.Load, error) {
+func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[string]observed.Load, error) {
 	host, err := c.hosts.Connect(ctx, block)
 	if err != nil {
 		return nil, err
@@ -70,13 +71,13 @@ func (c *Controller) measureGuests(ctx context.Context, block *spec.Host) (map[s
 		return nil, err
 	}
 	after, err := host.GuestUse(ctx)
-	loads, window := map[string]planner.Load{}, time.Since(began)
+	loads, window := map[string]observed.Load{}, time.Since(began)
 	for id, use := range after {
 		if use.MemoryMiB == 0 {
 			return nil, fmt.Errorf("host %s can't read the memory of its guests, because one of them hangs", block.Name)
 		}
 		busy := max(0, use.CPUTime-before[id].CPUTime)
-		loads[id] = planner.Load{MemoryMiB: use.MemoryMiB, CPUs: busy.Seconds() / window.Seconds(), HasCPUs: true}
+		loads[id] = observed.Load{MemoryMiB: use.MemoryMiB, CPUs: busy.Seconds() / window.Seconds(), HasCPUs: true}
 	}
 	return loads, err
 }
@@ -88,7 +89,7 @@ func dueRebalance(st state.State) *spec.Rebalance {
 		return nil
 	}
 	for _, op := range st.Operations.All() { // An earlier leader may have made the last round.
-		if !op.Phase.Final() && !op.Background() || op.Reason.Code == planner.ReasonRebalance &&
+		if !op.Phase.Final() && !op.Background() || op.Reason.Code == plan.ReasonRebalance &&
 			time.Since(op.Approved) < cmp.Or(rule.Interval, spec.DefaultRebalanceInterval) {
 			return nil
 		}

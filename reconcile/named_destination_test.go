@@ -25,7 +25,7 @@ func TestANamedDestinationIsBinding(t *testing.T) {
 		"evacuation": func(f *fleet, to spec.Address) {
 			f.world.SetCondition("kvm1", sim.Down)
 			f.must(f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true, By: "test"}))
-			_, err := f.c.Evacuate(f.t.Context(), planner.Evacuation{Of: []spec.Address{"host.kvm1"}, To: to}, "test")
+			_, err := f.c.Evacuate(f.t.Context(), plan.Evacuation{Of: []spec.Address{"host.kvm1"}, To: to}, "test")
 			f.must(err)
 			time.Sleep(30 * time.Minute)
 		},

@@ -76,7 +76,7 @@ func (f *servedFleet) listed() []*attention.Item {
 		Rounds: f.c.ReplicaRounds(), Members: []attention.Member{{ID: "a", IsLeader: true, IsVoter: true}},
 	}
 	if kept.Seen != nil {
-		kept.Outlook = attention.NewOutlook(kept.State, kept.Seen, planner.Servers{})
+		kept.Outlook = attention.NewOutlook(kept.State, kept.Seen, plan.Servers{})
 	}
 	fresh := kept
 	seen, err := f.c.Glance(f.t.Context(), nil)
@@ -288,14 +288,14 @@ func rollQuietly(f *servedFleet) {
 			f.t.Fatalf("%s: %q", step, r.Waits)
 		}
 	}
-	begin := planner.RollRequest{Step: planner.RollBegin, Options: plan.Options{Roll: &planner.RollOptions{Max: 1}}}
+	begin := planner.RollRequest{Step: planner.RollBegin, Options: plan.Options{Roll: &plan.RollOptions{Max: 1}}}
 	p, _, err := f.c.Plan(ctx, nil, begin.Options)
 	f.must(err)
 	begin.Digest = p.Digest
 	begun, err := f.c.AdvanceRoll(ctx, begin)
 	f.must(err)
 	for _, h := range begun.Roll.Hosts {
-		f.doQuietly(plan.Options{Roll: &planner.RollOptions{Continue: true}})
+		f.doQuietly(plan.Options{Roll: &plan.RollOptions{Continue: true}})
 		step(planner.RollEmpty)
 		f.world.SetCondition(h.Host.Name, sim.Down)
 		f.staysQuiet(20 * time.Minute)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/task"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/backup"
@@ -39,7 +38,7 @@ type Sizes interface {
 // Cluster is the servers, as one of them sees them.
 type Cluster interface {
 	// Servers asks the voters where they run.
-	Servers(ctx context.Context) planner.Servers
+	Servers(ctx context.Context) plan.Servers
 	TransferLeadership(ctx context.Context, name string) error
 	// WasLeaderless reports whether this server has known no earlier leader lately, as after a loss of power.
 	WasLeaderless() bool

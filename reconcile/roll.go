@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
@@ -54,7 +55,7 @@ type rollStep struct {
 	st      state.State
 	roll    *state.Roll
 	waits   map[string]string
-	servers planner.Servers
+	servers plan.Servers
 }
 
 func (s *rollStep) take(ctx context.Context, req *planner.RollRequest) (event string, err error) {

@@ -22,13 +22,13 @@ func (c *Controller) withServers(ctx context.Context, opts plan.Options) plan.Op
 }
 
 // serversLostWith returns the servers that go down with a wave. One in a guest that moves away doesn't.
-func (s *rollStep) serversLostWith(wave []*state.RollHost) (lost planner.Servers) {
+func (s *rollStep) serversLostWith(wave []*state.RollHost) (lost plan.Servers) {
 	for _, h := range wave {
 		for _, block := range s.st.HostsOf([]state.HostRef{h.Host}) {
 			lost = append(lost, s.servers.On(block.Address)...)
 		}
 	}
-	return lost.Where(func(server planner.Server) bool {
+	return lost.Where(func(server plan.Server) bool {
 		in, isGuest := s.st.Instances.Get(string(server.Guest))
 		return !isGuest || slices.Contains(s.roll.Stops, in.UUID)
 	})
@@ -47,12 +47,12 @@ func (s *rollStep) keepsMajority(wave []*state.RollHost) bool {
 // caller repeats its step there.
 func (s *rollStep) handOver(ctx context.Context, wave []*state.RollHost) error {
 	lost := s.serversLostWith(wave)
-	staying := s.servers.Where(func(o planner.Server) bool { return o.Healthy && !slices.Contains(lost, o) })
-	if len(staying) == 0 || !slices.ContainsFunc(lost, func(own planner.Server) bool { return own.Leads }) {
+	staying := s.servers.Where(func(o plan.Server) bool { return o.Healthy && !slices.Contains(lost, o) })
+	if len(staying) == 0 || !slices.ContainsFunc(lost, func(own plan.Server) bool { return own.Leads }) {
 		return nil
 	}
 	later := s.serversLostWith(s.at(state.RollWaiting))
-	isSpared := func(o planner.Server) bool { return !slices.Contains(later, o) }
+	isSpared := func(o plan.Server) bool { return !slices.Contains(later, o) }
 	next := staying[max(0, slices.IndexFunc(staying, isSpared))]
 	if err := s.c.opts.Cluster.TransferLeadership(ctx, next.Name); err != nil {
 		return fmt.Errorf("%w: hand leadership to %s: %w", ErrNotLeader, next.Name, err)
@@ -74,6 +74,6 @@ func (s *rollStep) offersOf(seen *observed.Fleet, host spec.Address) (offers []s
 // hasSuccessor reports whether the other servers could elect a leader without this one.
 func (c *Controller) hasSuccessor(ctx context.Context) bool {
 	all := c.Servers(ctx)
-	healthy := all.Where(func(s planner.Server) bool { return s.Healthy })
+	healthy := all.Where(func(s plan.Server) bool { return s.Healthy })
 	return 2*(len(healthy)-1) > len(all)
 }

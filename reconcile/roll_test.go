@@ -36,7 +36,7 @@ func TestAHostAdvancesOnlyByWhatIsSeenOfIt(t *testing.T) {
 		f.apply()
 		defer f.startDriftController(driftcontrol.Options{})()
 		begin := planner.RollRequest{Step: planner.RollBegin,
-			Options: plan.Options{Roll: &planner.RollOptions{Hosts: []spec.Address{"kvm1"}, StopUnmovable: true}}}
+			Options: plan.Options{Roll: &plan.RollOptions{Hosts: []spec.Address{"kvm1"}, StopUnmovable: true}}}
 		p, _, _ := f.c.Plan(t.Context(), nil, begin.Options)
 		for k, digest := range []string{"another plan's", p.Digest, p.Digest} {
 			begin.Digest = digest
@@ -46,7 +46,7 @@ func TestAHostAdvancesOnlyByWhatIsSeenOfIt(t *testing.T) {
 		}
 		carryOn := func(running int) {
 			t.Helper()
-			err := f.approveInForce(plan.Options{Roll: &planner.RollOptions{Continue: true}})
+			err := f.approveInForce(plan.Options{Roll: &plan.RollOptions{Continue: true}})
 			if err != nil || f.runningTotal() != running {
 				t.Fatalf("%v, %v", f.runningByHost(), err)
 			}

@@ -83,7 +83,7 @@ func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*st
 	p := &plan.Plan{Base: whole.Base, Digest: whole.Digest, Errors: whole.Errors}
 	early, omitted, tried := drift.EarlyStarts(st, seen, whole), map[string]bool{}, map[spec.Address]bool{}
 	for _, op := range whole.Operations {
-		omitted[op.ID] = op.Reason.Code != planner.ReasonSiteStart || early[op.Instance] != nil ||
+		omitted[op.ID] = op.Reason.Code != plan.ReasonSiteStart || early[op.Instance] != nil ||
 			slices.ContainsFunc(op.After, func(id string) bool { return omitted[id] })
 		if !omitted[op.ID] {
 			p.Operations, tried[op.Instance] = append(p.Operations, op), true
@@ -111,7 +111,7 @@ func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*st
 }
 
 // Servers returns the cluster's voters and where they run.
-func (c *Controller) Servers(ctx context.Context) planner.Servers {
+func (c *Controller) Servers(ctx context.Context) plan.Servers {
 	if c.opts.Cluster == nil {
 		return nil
 	}

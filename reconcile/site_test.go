@@ -25,15 +25,15 @@ import (
 // siteFleet has five hosts with a BMC and a guest each. vm[0] depends on vm[1], and that on vm[2].
 type siteFleet struct {
 	*fleet
-	servers    planner.Servers
+	servers    plan.Servers
 	leaderless bool
 	resign     func()
 }
 
 var siteHosts = []string{"kvm1", "kvm2", "kvm3", "kvm4", "kvm5"}
 
-func (s *siteFleet) Servers(context.Context) planner.Servers { return slices.Clone(s.servers) }
-func (s *siteFleet) WasLeaderless() bool                     { return s.leaderless }
+func (s *siteFleet) Servers(context.Context) plan.Servers { return slices.Clone(s.servers) }
+func (s *siteFleet) WasLeaderless() bool                  { return s.leaderless }
 
 func (s *siteFleet) TransferLeadership(_ context.Context, name string) error {
 	for i := range s.servers {
@@ -255,7 +255,7 @@ func TestSiteShutdownDuringAnOperation(t *testing.T) {
 
 func TestSiteShutsServersDownLast(t *testing.T) {
 	withSite(t, func(s *siteFleet) {
-		s.servers = planner.Servers{{Name: "a", Healthy: true, Host: "host.kvm5", Guest: "instance.vm[4]"}}
+		s.servers = plan.Servers{{Name: "a", Healthy: true, Host: "host.kvm5", Guest: "instance.vm[4]"}}
 		if checks, err := s.c.Doctor(s.t.Context(), nil); !strings.Contains(fmt.Sprint(checks), "vm[4] and won't come back") {
 			s.t.Error(checks, err)
 		}
@@ -279,7 +279,7 @@ func TestSiteShutsServersDownLast(t *testing.T) {
 
 func TestSiteBringsBackAMinorityOfServersInGuests(t *testing.T) {
 	withSite(t, func(s *siteFleet) {
-		s.servers = planner.Servers{
+		s.servers = plan.Servers{
 			{Name: "a", Healthy: true, Host: "host.kvm5", Guest: "instance.vm[4]"},
 			{Name: "b", Healthy: true, Host: "host.kvm1"}, {Name: "c", Healthy: true},
 		}
@@ -383,13 +383,13 @@ func TestSiteKeepsItsMajorityInARoll(t *testing.T) {
 	withSite(t, func(s *siteFleet) {
 		s.wantInstances(1)
 		s.apply()
-		opts := plan.Options{Roll: &planner.RollOptions{}}
+		opts := plan.Options{Roll: &plan.RollOptions{}}
 		for i, h := range s.spec.Hosts[2:] {
-			s.servers = append(s.servers, planner.Server{Name: h.Name, Host: h.Address, Healthy: i > 0})
+			s.servers = append(s.servers, plan.Server{Name: h.Name, Host: h.Address, Healthy: i > 0})
 			opts.Roll.Hosts = append(opts.Roll.Hosts, h.Address)
 		}
 		p, _, err := s.c.Plan(s.t.Context(), nil, opts)
-		if err != nil || p.Blocked() == nil || p.Blocked().Code != planner.CodeMajority {
+		if err != nil || p.Blocked() == nil || p.Blocked().Code != plan.CodeMajority {
 			s.t.Fatalf("with a dead server: %+v, %v", p, err)
 		}
 		s.servers[0].Healthy, s.servers[0].Leads = true, true

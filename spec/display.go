@@ -20,13 +20,3 @@ const CapabilitySPICE = "spice"
 func (d Display) WantsSPICE(imageProperties map[string]string) bool {
 	return d == DisplaySPICE || d == "" && strings.EqualFold(imageProperties["hw_video_model"], "qxl")
 }
-
-// HasDisplays reports whether any instance sets Display.
-func (s *Spec) HasDisplays() bool {
-	for i := range s.Instances {
-		if s.Instances[i].Display != "" {
-			return true
-		}
-	}
-	return false
-}

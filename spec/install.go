@@ -60,16 +60,6 @@ func (in *Instance) HasSetup() bool {
 		in.SMBIOSUUID != ""
 }
 
-// HasInstallations reports whether the spec has an ISO, or an instance with a setup of its own.
-func (s *Spec) HasInstallations() bool {
-	for i := range s.Instances {
-		if s.Instances[i].HasSetup() {
-			return true
-		}
-	}
-	return slices.ContainsFunc(s.Images, func(i Image) bool { return i.Format == FormatISO })
-}
-
 // MergeProperties returns an image's properties, overridden by those of an instance. It modifies neither.
 func MergeProperties(image, instance map[string]string) map[string]string {
 	if len(instance) == 0 {

@@ -9,7 +9,7 @@ import (
 // gaveWay begins the reason with which the record cancels a backup for urgent work on its guest.
 const gaveWay = "it gave way"
 
-// reasonRebalance is planner.ReasonRebalance.
+// reasonRebalance is plan.ReasonRebalance.
 const reasonRebalance = "rebalance"
 
 // GaveWay reports whether a backup was cancelled for urgent work. That is no failure, and no decision of a user.

@@ -15,7 +15,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/internal/phrase"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -161,7 +160,7 @@ func noteStackOf(c *cli.Context, asks []wire.Ask) {
 // suggestAddress adds the most similar instance address to a "not found" error.
 func suggestAddress(err error, address string, s *spec.Spec) error {
 	e := new(wire.Error)
-	if !errors.As(err, &e) || e.Code != api.CodeNotFound {
+	if !errors.As(err, &e) || e.Code != wire.CodeNotFound {
 		return err
 	}
 	address = string(spec.Address(address).In(s.TenantName()))

@@ -79,7 +79,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter s
 	follow := flags.follow || flags.progress
 	if follow && s.Local != nil {
 		return &wire.Error{
-			Code: api.CodeFailed, Message: "there is nothing to follow: no novaplan works on this folder",
+			Code: wire.CodeFailed, Message: "there is nothing to follow: no novaplan works on this folder",
 			Detail: []string{"Without -f, `novaplan events` shows what happened."},
 		}
 	}

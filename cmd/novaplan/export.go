@@ -18,7 +18,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 func newExport(c *cli.Context) *cobra.Command {
@@ -62,7 +61,7 @@ func runExport(ctx context.Context, c *cli.Context, stack, dir string, filesOnly
 			again += " -files-only"
 		}
 		return &wire.Error{
-			Code: api.CodeInvalid, Message: dir + " exists, and an export overwrites nothing",
+			Code: wire.CodeInvalid, Message: dir + " exists, and an export overwrites nothing",
 			Detail: []string{"Name a new folder: " + advise.Command(again, stack, filepath.Clean(dir)+"-new")},
 		}
 	}

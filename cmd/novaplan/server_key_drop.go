@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 // dropKeys removes the old keys from a file unless they are still needed, and saves the previous content as
@@ -80,7 +79,7 @@ func fetchKeyUse(ctx context.Context, c *cli.Context, dir string) (use keyUse, e
 	}
 	if err != nil {
 		return use, &wire.Error{
-			Code: api.CodeFailed, Message: "no record is available to check whether the old keys are needed",
+			Code: wire.CodeFailed, Message: "no record is available to check whether the old keys are needed",
 			Detail: []string{
 				err.Error(), "Nothing was changed. Name a server (-addr) or a folder with a record (-dir); " +
 					"-force drops them without asking.",
@@ -150,7 +149,7 @@ func checkDrop(stays *seal.Key, use keyUse) error {
 		advice += " Every stack must be applied, each from its own folder; novaplan stacks lists them. " +
 			"The leader sees to those that API clients own."
 	}
-	return &wire.Error{Code: api.CodeFailed, Message: "the old keys are needed", Detail: append(needed, advice)}
+	return &wire.Error{Code: wire.CodeFailed, Message: "the old keys are needed", Detail: append(needed, advice)}
 }
 
 // countLostSecrets counts the secrets of older revisions that the remaining keys cannot open.

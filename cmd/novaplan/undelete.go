@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 func newUndelete(c *cli.Context) *cobra.Command {
@@ -106,7 +105,7 @@ func undeleteServers(
 
 // findServer returns the id of the trash entry that restores an address.
 func findServer(trash []wire.TrashItem, address string) (string, error) {
-	e := &wire.Error{Code: api.CodeNotFound, Message: address + " is not in the trash"}
+	e := &wire.Error{Code: wire.CodeNotFound, Message: address + " is not in the trash"}
 	for _, one := range trash {
 		if one.Address == address && one.Back != "" {
 			return one.ID, nil

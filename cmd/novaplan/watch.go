@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/apply"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
@@ -67,7 +68,7 @@ func newWatch(c *cli.Context) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&flags.AutoApply, "auto-apply", string(planner.AutoSafe),
 		"apply these `CHANGES` without asking: all, safe or none")
-	f.IntVar(&flags.MaxChanges, "max-changes", planner.DefaultCapCount,
+	f.IntVar(&flags.MaxChanges, "max-changes", state.DefaultCapCount,
 		"change up to `N` instances without asking, or -max-percent if that is more")
 	f.Float64Var(&flags.MaxPercent, "max-percent", 100*planner.DefaultCapShare,
 		"change up to `PERCENT` of all instances without asking, or -max-changes if that is more")

@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -121,7 +120,7 @@ func (f *fleet) pauseByIOError() {
 
 func (f *fleet) strand(outcome string) {
 	f.Outlook = &attention.Outlook{
-		Failover: []planner.Failover{{Host: "host.a", Guests: []planner.GuestFailover{{Address: db, Outcome: outcome}}}},
+		Failover: []plan.Failover{{Host: "host.a", Guests: []plan.GuestFailover{{Address: db, Outcome: outcome}}}},
 	}
 }
 
@@ -172,7 +171,7 @@ func TestFind(t *testing.T) {
 		"left off after a roll": {func(f *fleet) { f.stopForRoll(state.RollBack) }, down},
 		"queued for the site's start": {func(f *fleet) {
 			f.host.Domains[0].Power = observed.PowerOff
-			f.record(state.Operation{Phase: state.Pending, Reason: state.Reason{Code: planner.ReasonSiteStart}})
+			f.record(state.Operation{Phase: state.Pending, Reason: state.Reason{Code: plan.ReasonSiteStart}})
 		}, ""},
 		"disk lost":                  {func(f *fleet) { delete(f.Seen.Written, "/nas/0") }, "critical disk_lost instance.db"},
 		"disk not in an old listing": {func(f *fleet) { f.Seen.Written, f.IsFresh = nil, false }, ""},

@@ -16,16 +16,16 @@ import (
 
 // Outlook is what would happen if a host died.
 type Outlook struct {
-	NotAbsorbed []string           // the hosts for whose guests no places were found
-	Excused     []string           // those of them for which a drain or a roll is the cause
-	Failover    []planner.Failover // nil unless fencing is enabled
+	NotAbsorbed []string        // the hosts for whose guests no places were found
+	Excused     []string        // those of them for which a drain or a roll is the cause
+	Failover    []plan.Failover // nil unless fencing is enabled
 
 	silent []spec.Address // the hosts that didn't answer, and should have
 }
 
 // NewOutlook works an outlook out, which takes seconds in a large fleet. It returns nil until every host has been
 // observed, because the others would count as having no room.
-func NewOutlook(st state.State, seen *observed.Fleet, servers planner.Servers) *Outlook {
+func NewOutlook(st state.State, seen *observed.Fleet, servers plan.Servers) *Outlook {
 	if st.Desired == nil {
 		return nil
 	}
@@ -42,7 +42,7 @@ func NewOutlook(st state.State, seen *observed.Fleet, servers planner.Servers) *
 	all, lasting := planner.UnabsorbedLosses(st, seen)
 	o.NotAbsorbed, o.Excused = all, without(all, lasting)
 	if st.Whole().Fencing.Enabled {
-		o.Failover = planner.FailoverOf(st, seen, seen.At, planner.FailoverOptions{Served: true, Servers: servers})
+		o.Failover = planner.FailoverOf(st, seen, seen.At, plan.FailoverOptions{Served: true, Servers: servers})
 	}
 	return o
 }
@@ -144,7 +144,7 @@ func (f *finder) addStrandedGuests() {
 	}
 }
 
-func nameWithCause(g planner.GuestFailover) spec.Address {
+func nameWithCause(g plan.GuestFailover) spec.Address {
 	if g.To != "" {
 		return g.Address
 	}
@@ -152,7 +152,7 @@ func nameWithCause(g planner.GuestFailover) spec.Address {
 }
 
 // failsToCopy reports whether a guest waits for a first copy that is failing or late.
-func (f *finder) failsToCopy(g planner.GuestFailover) bool {
+func (f *finder) failsToCopy(g plan.GuestFailover) bool {
 	in, ok := f.State.Instances.Get(string(g.Address))
 	late := f.byKey[keyOf(ReplicaBehind, g.Address, "")]
 	return ok && (g.Outcome == plan.WaitsBackup || g.Outcome == plan.WaitsReplica) &&

@@ -102,7 +102,7 @@ func (f *finder) findLastWork() map[spec.Address]time.Time {
 			return true
 		}
 		in, ok := f.State.Instances.Get(string(op.Instance))
-		return !ok || in.Stopped || op.Reason.Code == planner.ReasonSiteStart
+		return !ok || in.Stopped || op.Reason.Code == plan.ReasonSiteStart
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -67,7 +66,7 @@ var kinds = []treatment{
 	{kind: IOError, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonFoundIOError}},
 	{kind: Running, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundRunning}},
 	{kind: Redefined, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundChanged}},
-	{kind: AutostartOn, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundAutostart}},
+	{kind: AutostartOn, defaultPolicy: state.DriftMend, codes: []string{plan.ReasonFoundAutostart}},
 	{kind: Renamed, defaultPolicy: state.DriftMend},
 	{kind: Missing, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundMissing}},
 	{kind: Image, defaultPolicy: state.DriftReport, codes: []string{plan.ReasonFoundNoFile}},
@@ -198,7 +197,7 @@ func codesOf(kind Kind) []string {
 
 // KindOf returns the kind of difference that a change with this reason code repairs.
 func KindOf(code string) Kind {
-	if code == planner.ReasonSiteStart { // It is not among the codes, because no policy leaves it out.
+	if code == plan.ReasonSiteStart { // It is not among the codes, because no policy leaves it out.
 		return Stopped
 	}
 	for i := range kinds {

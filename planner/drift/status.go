@@ -32,15 +32,6 @@ type Report struct {
 	HeldUntil time.Time
 }
 
-// Count returns how many differences of each kind there are.
-func (s Status) Count() map[Kind]int {
-	counts := map[Kind]int{}
-	for i := range s.Reports {
-		counts[s.Reports[i].Kind]++
-	}
-	return counts
-}
-
 // rank returns the position of a kind in the order of display.
 func rank(kind Kind) int {
 	for i := range kinds {

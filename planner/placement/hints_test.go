@@ -43,7 +43,7 @@ func TestHintsHoldFromBothSides(t *testing.T) {
 		}
 		c.r.Instance = "instance.new"
 		s := New(spec.Scheduler{Filters: []string{"ram"}}) // hints apply regardless of the chosen filters
-		if p := s.Rank(f, &c.r, false); p.Host != c.want || f.Find(c.want) != NewIndex(s, f).Pick(&c.r) {
+		if p := s.Best(f, &c.r); p.Host != c.want || f.Find(c.want) != NewIndex(s, f).Pick(&c.r) {
 			t.Errorf("%s: %s, want %s (%+v)", name, p.Host, c.want, p.Rejections)
 		}
 	}
@@ -69,7 +69,7 @@ func TestChosenFilters(t *testing.T) {
 			f.Join(0, Occupant{Instance: "instance.a", Group: group.Address})
 			f.Join(1, Occupant{Instance: "instance.b", Group: group.Address})
 			f.Join(2, Occupant{Instance: "instance.there"})
-			if p := New(spec.Scheduler{Filters: filters}).Rank(f, &r, false); p.Host != "host.h2" {
+			if p := New(spec.Scheduler{Filters: filters}).Best(f, &r); p.Host != "host.h2" {
 				t.Errorf("%s with filters %q: %q", name, filters, p.Host)
 			}
 		}

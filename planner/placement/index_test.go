@@ -95,7 +95,7 @@ func hinted(t *rapid.T) []spec.Instance {
 	return instances
 }
 
-func TestIndexPicksWhatRankPicks(t *testing.T) {
+func TestIndexPicksWhatBestPicks(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	own := policyOf(t, `
 		filter "named" { condition = !endswith(request.address, "3]") || candidate.zone == "az1" }
@@ -130,7 +130,7 @@ func TestIndexPicksWhatRankPicks(t *testing.T) {
 		var puts []put
 		for n := range rapid.IntRange(1, 40).Draw(t, "requests") {
 			r := requestOf(t, n, flavors, groups)
-			want, got := s.Rank(f, r, false), x.Pick(r)
+			want, got := s.Best(f, r), x.Pick(r)
 			if f.Find(want.Host) != got {
 				t.Fatalf("request %d %+v: Rank says %q, Pick says %d", n, r, want.Host, got)
 			}

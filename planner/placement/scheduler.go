@@ -82,14 +82,6 @@ func (s *Scheduler) applicable(r *Request) []Weigher {
 	return ws
 }
 
-// Rank is Explain if explain is true, and Best otherwise.
-func (s *Scheduler) Rank(f *Fleet, r *Request, explain bool) *Placement {
-	if explain {
-		return s.Explain(f, r)
-	}
-	return s.Best(f, r)
-}
-
 // Best evaluates every host and returns the best one for r, with the number of hosts that each filter removed, and the
 // nearest miss if none is left. It does not change the fleet.
 func (s *Scheduler) Best(f *Fleet, r *Request) *Placement {

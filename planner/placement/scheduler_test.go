@@ -81,7 +81,7 @@ func TestNormalization(t *testing.T) {
 		"own":  {ours, []float64{1, 2560.0 / 3584, 0}},
 		"nova": {spec.Scheduler{Preset: PresetNova}, []float64{1, 2048.0 / 3072, 0}},
 	} {
-		p := New(c.policy).Rank(f, &Request{}, true)
+		p := New(c.policy).Explain(f, &Request{})
 		var got []float64
 		for _, h := range p.Ranked {
 			got = append(got, h.Parts[0].Normalized)
@@ -91,7 +91,7 @@ func TestNormalization(t *testing.T) {
 		}
 	}
 	f = fleetWith(state.Usage{MemoryMiB: 1024}, state.Usage{MemoryMiB: 2048})
-	p := New(spec.Scheduler{Preset: PresetNova}).Rank(f, &Request{}, true)
+	p := New(spec.Scheduler{Preset: PresetNova}).Explain(f, &Request{})
 	if n := p.Ranked[1].Parts[0].Normalized; n != 2048.0/3072 {
 		t.Errorf("from zero: %v", n)
 	}
@@ -119,7 +119,7 @@ func TestChoice(t *testing.T) {
 		"added to the preset": {fleetWith(state.Usage{VCPUs: 1}, state.Usage{}),
 			spec.Scheduler{Preset: PresetNova, Multipliers: map[string]float64{"cpu": 2}}, "host.h1"},
 	} {
-		if p := New(c.policy).Rank(c.f, &Request{}, false); p.Host != c.want {
+		if p := New(c.policy).Best(c.f, &Request{}); p.Host != c.want {
 			t.Errorf("%s: %s, want %s", name, p.Host, c.want)
 		}
 	}
@@ -128,7 +128,7 @@ func TestChoice(t *testing.T) {
 func TestRejectionsAndNearestMiss(t *testing.T) {
 	f := fleetWith(state.Usage{MemoryMiB: 4000}, state.Usage{MemoryMiB: 3000}, state.Usage{})
 	f.Hosts[2].Zone = "az9"
-	p := New(spec.Scheduler{}).Rank(f, &Request{Zone: "nova", Size: state.Size{MemoryMiB: 4096}}, true)
+	p := New(spec.Scheduler{}).Explain(f, &Request{Zone: "nova", Size: state.Size{MemoryMiB: 4096}})
 	want := &Placement{
 		Candidates: 3, Ranked: []RankedHost{},
 		Rejections: []Rejection{
@@ -165,7 +165,7 @@ func TestNearestToOthers(t *testing.T) {
 		f := fleetWith(state.Usage{}, full, state.Usage{})
 		f.Put(1, Occupant{Instance: "instance.other", Group: "server_group.g"})
 		c.r.Size = state.Size{MemoryMiB: 512}
-		p := New(spec.Scheduler{}).Rank(f, &c.r, false)
+		p := New(spec.Scheduler{}).Best(f, &c.r)
 		if p.Nearest == nil || p.Nearest.Name+", "+p.Nearest.Message != c.want {
 			t.Errorf("%s: nearest %+v, want %s", name, p.Nearest, c.want)
 		}

@@ -81,7 +81,7 @@ type Change struct {
 	Attributes []AttributeChange
 	Bytes      int64    // the estimated bytes of a move or upload; 0 if none or unknown
 	Operations []string // ids, in order
-	Placement  *Placement
+	Placement  *placement.Placement
 
 	Weakens      []string // for each protection that it weakens, the consequence
 	Irreversible string   // why no later plan can take it back, if that is so
@@ -167,21 +167,11 @@ type AttributeChange struct {
 	Old, New string
 }
 
-// The explanation of a placement and its parts; see package placement.
-type (
-	Placement  = placement.Placement
-	Rejection  = placement.Rejection
-	HostReason = placement.HostReason
-	Nearest    = placement.Nearest
-	RankedHost = placement.RankedHost
-	WeightPart = placement.WeightPart
-)
-
 // Unplaced is an instance that cannot be placed, moved or resized as the spec wants.
 type Unplaced struct {
 	Address   spec.Address
 	Reason    state.Reason
-	Placement *Placement
+	Placement *placement.Placement
 	Source    spec.Source
 }
 

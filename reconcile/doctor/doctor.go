@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
@@ -34,7 +35,7 @@ type Request struct {
 	State    state.State     // the record, with the hosts under their addresses in Spec
 	Observed *observed.Fleet // a recent observation of the hosts
 	Served   bool            // a server watches the hosts
-	Servers  planner.Servers
+	Servers  plan.Servers
 	Parallel int           // number of hosts that are checked at once; at least 1
 	Timeout  time.Duration // timeout of a call to a host
 	Devices  Devices       // if nil, fence devices aren't read

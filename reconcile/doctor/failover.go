@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // checkFailover says for each host which guests would come back if it died now. That is a warning only in a fleet that
@@ -18,10 +19,10 @@ func (c *checker) checkFailover() (checks []planner.Check) {
 	if c.State.Desired == nil || c.Observed == nil {
 		return nil
 	}
-	o := planner.FailoverOptions{Served: c.Served, Problems: c.deviceProblems, Servers: c.Servers}
+	o := plan.FailoverOptions{Served: c.Served, Problems: c.deviceProblems, Servers: c.Servers}
 	for _, f := range planner.FailoverOf(c.State, c.Observed, c.Observed.At, o) {
 		check := planner.Check{Host: f.Host, Name: "failover", Status: planner.CheckOK, Detail: describeFailover(f)}
-		if c.Spec.Fencing.Enabled && slices.ContainsFunc(f.Guests, func(g planner.GuestFailover) bool {
+		if c.Spec.Fencing.Enabled && slices.ContainsFunc(f.Guests, func(g plan.GuestFailover) bool {
 			return f.Strands(g) && !g.Passing
 		}) {
 			check.Status, check.Fix = statusOf(attention.Failover),
@@ -42,7 +43,7 @@ func (c *checker) noteReading(d state.FenceDevice, check planner.Check) {
 	}
 }
 
-func describeFailover(f planner.Failover) string {
+func describeFailover(f plan.Failover) string {
 	const maxNamed = 3
 	var waiting []string
 	for _, g := range f.Guests {

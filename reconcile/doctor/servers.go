@@ -7,6 +7,7 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // checkServers says which hosts carry servers, and whether a majority would outlive a host and return after an outage.
@@ -20,7 +21,7 @@ func (c *checker) checkServers() (checks []planner.Check) {
 				"correct runs_on in that server's server.hcl, and restart it"))
 		}
 	}
-	stranded := healthy.Where(func(s planner.Server) bool { return s.Guest != "" && !c.hasAutostart(s) })
+	stranded := healthy.Where(func(s plan.Server) bool { return s.Guest != "" && !c.hasAutostart(s) })
 	for i := range c.Spec.Hosts {
 		h := &c.Spec.Hosts[i]
 		own := c.Servers.On(h.Address)
@@ -44,7 +45,7 @@ func (c *checker) checkServers() (checks []planner.Check) {
 }
 
 // hasAutostart reports whether libvirt starts a server's guest with its host, as it may for an adopted one.
-func (c *checker) hasAutostart(s planner.Server) bool {
+func (c *checker) hasAutostart(s plan.Server) bool {
 	in, ok := c.State.Instances.Get(string(s.Guest))
 	return ok && c.Observed != nil && c.Observed.Hosts[s.Host] != nil &&
 		slices.ContainsFunc(c.Observed.Hosts[s.Host].Domains, func(d observed.Domain) bool {

@@ -54,7 +54,7 @@ func (r *repairRound) holdEarlyStarts(st state.State, p *plan.Plan, out *repairR
 
 // isPreapproved reports whether a change follows from a shutdown of the site or from a recorded stop.
 func isPreapproved(ch plan.Change) bool {
-	return ch.Reason.Code == planner.ReasonSiteStart || ch.Reason.Code == plan.ReasonRecordedStop
+	return ch.Reason.Code == plan.ReasonSiteStart || ch.Reason.Code == plan.ReasonRecordedStop
 }
 
 // judge judges a plan without the changes that an earlier command has approved.

@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -57,7 +56,7 @@ func (s *observedPool) peek(
 }
 
 // findAbsent compares a listing of the pool with the record.
-func (s *observedPool) findAbsent(volumes []hypervisor.Volume) planner.Absence {
+func (s *observedPool) findAbsent(volumes []hypervisor.Volume) observed.Absence {
 	found := 0
 	for i := range volumes {
 		if name := volumes[i].Name; s.recordedFiles[name] || s.recordedCopies[name] {
@@ -65,9 +64,9 @@ func (s *observedPool) findAbsent(volumes []hypervisor.Volume) planner.Absence {
 		}
 	}
 	if found == len(s.recordedFiles)+len(s.recordedCopies) {
-		return planner.Absence{}
+		return observed.Absence{}
 	}
-	a := planner.Absence{Names: maps.Collect(maps.All(s.recordedFiles))}
+	a := observed.Absence{Names: maps.Collect(maps.All(s.recordedFiles))}
 	maps.Copy(a.Names, s.recordedCopies)
 	for i := range volumes {
 		delete(a.Names, volumes[i].Name)

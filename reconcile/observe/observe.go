@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -317,7 +316,7 @@ func convertDomain(d *hypervisor.Domain) observed.Domain {
 	}
 	p.EditsGuessed, p.Devices, p.OtherDevices = d.EditsGuessed, d.Devices, d.OtherDevices
 	for _, e := range d.Edits {
-		p.Edits = append(p.Edits, planner.HandEdit(e))
+		p.Edits = append(p.Edits, observed.HandEdit(e))
 	}
 	for _, drive := range d.Drives {
 		p.Drives = append(p.Drives, drive.Slot)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -54,7 +53,7 @@ type observedPool struct {
 	recordedFiles  map[string]bool // names of the files that the record has there
 	recordedCopies map[string]bool // likewise, of snapshots and shelved instances
 	replicaFiles   map[string]bool // likewise, of the replicas whose room is allocated there; they may be missing
-	absent         planner.Absence
+	absent         observed.Absence
 	files          poolFiles
 	volumes        []hypervisor.Volume // its listing
 	listed         bool

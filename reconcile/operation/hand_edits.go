@@ -6,21 +6,21 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // dropsEdits reports whether it was approved to undo what was edited by hand in the guest's definition. An operation
 // that comes before that one drops the edits too, so that the guest doesn't boot with them once more.
 func (r *Runner) dropsEdits() bool {
-	if planner.UndoesEdits(&r.op) {
+	if plan.UndoesEdits(&r.op) {
 		return true
 	}
 	if len(r.seen.Edits) == 0 {
 		return false
 	}
 	for op := range r.env.Record.State().Open() {
-		if op.Instance == r.op.Instance && planner.UndoesEdits(op) {
+		if op.Instance == r.op.Instance && plan.UndoesEdits(op) {
 			return true
 		}
 	}
@@ -53,7 +53,7 @@ func defineForBoot(ctx context.Context, r *Runner) error {
 
 // redefine is defineDomain, unless the operation only switches autostart. That leaves all edits as they are.
 func redefine(ctx context.Context, r *Runner) error {
-	if !planner.KeepsDefinition(&r.op) {
+	if !plan.KeepsDefinition(&r.op) {
 		return defineDomain(ctx, r)
 	}
 	st := r.env.Record.State()

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/internal/mutant"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -28,7 +28,7 @@ func redefineSteps() []Step {
 func unlessOnlyAutostart(s Step) Step {
 	is := s.Is
 	s.Is = func(ctx context.Context, r *Runner) (bool, error) {
-		if planner.KeepsDefinition(&r.op) {
+		if plan.KeepsDefinition(&r.op) {
 			return true, nil
 		}
 		return is(ctx, r)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -20,14 +20,14 @@ type node struct {
 }
 
 // newOrder returns the nodes of all guests by UUID.
-func newOrder(st state.State, servers planner.Servers) map[string]*node {
+func newOrder(st state.State, servers plan.Servers) map[string]*node {
 	guests, sets, last := map[string]*node{}, map[spec.Address]*node{}, &node{}
 	link := func(first, then *node) {
 		first.after, then.before = append(first.after, then), append(then.before, first)
 	}
 	for _, in := range st.Instances.All() {
 		n := &node{in: in}
-		n.isServer = slices.ContainsFunc(servers, func(s planner.Server) bool { return s.Guest == in.Address })
+		n.isServer = slices.ContainsFunc(servers, func(s plan.Server) bool { return s.Guest == in.Address })
 		guests[in.UUID] = n
 		if n.isServer {
 			link(last, n)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/spec"
@@ -26,7 +27,7 @@ import (
 type Env struct {
 	*reach.Fleet
 	Changes func() <-chan struct{}
-	Servers func(context.Context) planner.Servers
+	Servers func(context.Context) plan.Servers
 	// Abort aborts a running operation, and ParkedCause says why one waits without a worker.
 	Abort       func(id string) bool
 	ParkedCause func(id string) error

@@ -11,8 +11,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
 	"github.com/novaplan/novaplan/spec"
@@ -86,7 +86,7 @@ func (m *Manager) stopGuests(ctx context.Context) error {
 	}
 	servers := m.env.Servers(ctx)
 	s.guests = newOrder(st, servers)
-	s.endsCluster = servers.DescribeLoss(servers.Where(func(s planner.Server) bool { return s.Guest != "" })) != ""
+	s.endsCluster = servers.DescribeLoss(servers.Where(func(s plan.Server) bool { return s.Guest != "" })) != ""
 	for {
 		if err := loop.Sleep(ctx, tick); err != nil {
 			return err

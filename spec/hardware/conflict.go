@@ -87,15 +87,3 @@ func (r *room) conflict(guest *GuestCell, at *AssignedCell) (reason string) {
 	}
 	return reason
 }
-
-// Contends reports whether two assignments on one host have a CPU, a device or a pool of huge pages in common.
-func Contends(a, b *Assignment) bool {
-	for _, x := range a.cells {
-		for _, y := range b.cells {
-			if x.samePool(*y) && x.HugePageKiB != 0 {
-				return true
-			}
-		}
-	}
-	return a != nil && (*Offer)(nil).findHeld([]*Assignment{b}, a) != ""
-}

@@ -157,9 +157,6 @@ func TestLiveMoveKeepsPageSize(t *testing.T) {
 	small, _ := fitWords(t, plain, 2, words)
 	moved, _ := FitLive(twoCells(), []*Assignment{small}, small, noOvercommit)
 	expect(t, moved.String(), "(CPUs 4-5)")
-	if Contends(small, moved) || !Contends(small, huge) {
-		t.Errorf("%v contends with %v, or not with %v", small, moved, huge)
-	}
 }
 
 func TestUnionCountsAGuestOnce(t *testing.T) {

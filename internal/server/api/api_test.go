@@ -214,16 +214,16 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 		call func() error
 		code string
 	}{
-		"read-only": {func() error { return c.Apply(t.Context(), wire.ApplyRequest{}, nil) }, api.CodeReadOnly},
+		"read-only": {func() error { return c.Apply(t.Context(), wire.ApplyRequest{}, nil) }, wire.CodeReadOnly},
 		"invalid": {func() error {
 			_, err := c.Explain(t.Context(), wire.ExplainRequest{Address: "web"})
 			return err
-		}, api.CodeInvalid},
+		}, wire.CodeInvalid},
 		"not found": {func() error {
 			_, err := c.Explain(t.Context(), wire.ExplainRequest{Address: "instance.gone"})
 			return err
-		}, api.CodeNotFound},
-		"bug": {func() error { _, err := c.Plan(t.Context(), wire.PlanRequest{}); return err }, api.CodeBug},
+		}, wire.CodeNotFound},
+		"bug": {func() error { _, err := c.Plan(t.Context(), wire.PlanRequest{}); return err }, wire.CodeBug},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := new(wire.Error)
@@ -250,7 +250,7 @@ func TestABugDuringAnApply(t *testing.T) {
 	f := &fake{}
 	c := serve(t, f, api.Ports{Executor: panickingExecutor{f}, OnPanic: func(v any, _ []byte) { panicked <- v }})
 	for range 2 {
-		if err := c.Apply(t.Context(), wire.ApplyRequest{}, nil); api.AsError(err).Code != api.CodeBug {
+		if err := c.Apply(t.Context(), wire.ApplyRequest{}, nil); api.AsError(err).Code != wire.CodeBug {
 			t.Fatalf("while approving: %v", err)
 		}
 		<-panicked

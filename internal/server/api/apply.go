@@ -80,7 +80,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 		limit = 1
 	}
 	if !h.applies.Begin(time.Now(), limit) {
-		return nil, &wire.Error{Code: CodeBusy, Message: "another apply is running", Detail: []string{fmt.Sprintf(
+		return nil, &wire.Error{Code: wire.CodeBusy, Message: "another apply is running", Detail: []string{fmt.Sprintf(
 			"It is novaplan %s, process %d. Wait for it, or end its work with `novaplan cancel`.",
 			h.Identity.Command, h.Identity.PID)}}
 	}
@@ -149,7 +149,7 @@ func (h *Handler) streamApply(
 
 func (h *Handler) stalePlanError(ctx context.Context, plan *plan.Plan, a *planner.Approval) error {
 	p := problem.From(&wire.Error{
-		Code: CodeStale, Message: "the fleet or its record changed since the plan was made",
+		Code: wire.CodeStale, Message: "the fleet or its record changed since the plan was made",
 		Detail: []string{"Nothing was changed. The plan as it is now comes with this answer."},
 	}, requestIDOf(ctx))
 	p.Plan = h.wirePlan(ctx, plan, nil, a.Spec, a.Options)
@@ -183,11 +183,11 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 	}
 	if !isValidRequestID(a.Request) {
 		return a, &wire.Error{
-			Code: CodeInvalid, Message: "a request id has up to 64 letters, digits, dots, dashes and underscores",
+			Code: wire.CodeInvalid, Message: "a request id has up to 64 letters, digits, dots, dashes and underscores",
 		}
 	}
 	if c.scope.Confined && len(a.Message)+len(a.Commit) > maxTenantMessage {
-		return a, &wire.Error{Code: CodeInvalid, Message: "the message of an apply has 16 KiB at most"}
+		return a, &wire.Error{Code: wire.CodeInvalid, Message: "the message of an apply has 16 KiB at most"}
 	}
 	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {
 		a.Message = joinMessages(p.Manifest.Message, a.Message)
@@ -247,7 +247,7 @@ func (h *Handler) cancel(ctx context.Context, req *in[wire.CancelRequest]) (*out
 // cancelPending cancels the operations of a request that haven't started.
 func (h *Handler) cancelPending(ctx context.Context, request string) error {
 	if h.Record == nil || request == "" {
-		return &wire.Error{Code: CodeInvalid, Message: "name the request whose operations to cancel"}
+		return &wire.Error{Code: wire.CodeInvalid, Message: "name the request whose operations to cancel"}
 	}
 	c := callOf(ctx)
 	command := state.Cancel{

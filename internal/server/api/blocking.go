@@ -37,7 +37,7 @@ func parseWait(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return 0, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("wait=%.20s: want a duration such as 30s", text)}
+		return 0, &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf("wait=%.20s: want a duration such as 30s", text)}
 	}
 	return min(d, maxWait), nil
 }
@@ -108,7 +108,7 @@ func awaitAnswer[I readInput, T any](
 			return nil, err
 		}
 		body, err := read(ctx, st, req)
-		if err != nil && AsError(err).Code != CodeNotFound {
+		if err != nil && AsError(err).Code != wire.CodeNotFound {
 			return nil, err
 		}
 		if sum := sumOfAnswer(body); watch.IsNews(st.Index, sum) || waiting.Err() != nil {

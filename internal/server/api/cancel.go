@@ -18,7 +18,7 @@ func (h *Handler) cancelOperations(
 	ctx context.Context, req *in[wire.CancelOperationsRequest],
 ) (*out[wire.Cancellation], error) {
 	if req.Body.All == (len(req.Body.Targets) > 0) {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "name either targets or all"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "name either targets or all"}
 	}
 	if h.Record == nil {
 		return nil, h.readOnlyError()

@@ -94,16 +94,16 @@ func TestWhoWasRevokedMeanwhile(t *testing.T) {
 		header                http.Header
 		asked, stale, without string // codes: through the leader, of the member itself, of that when nobody leads
 	}{
-		"a revoked token": {header: revoked, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
-		"another token":   {header: other, stale: api.CodeUnavailable},
-		"a new token": {header: bearer(text), asked: api.CodeUnavailable, stale: api.CodeUnavailable,
-			without: api.CodeUnauthorized},
-		"a revoked certificate": {holder: alice, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
+		"a revoked token": {header: revoked, asked: wire.CodeUnauthorized, stale: wire.CodeUnavailable},
+		"another token":   {header: other, stale: wire.CodeUnavailable},
+		"a new token": {header: bearer(text), asked: wire.CodeUnavailable, stale: wire.CodeUnavailable,
+			without: wire.CodeUnauthorized},
+		"a revoked certificate": {holder: alice, asked: wire.CodeUnauthorized, stale: wire.CodeUnavailable},
 		"another certificate": {holder: auth.Holder{Name: "bob", Role: "viewer", Serial: "3f9b"},
-			stale: api.CodeUnavailable},
-		"a revoked member": {holder: thief, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
-		"the word of a revoked member": {holder: thief, header: vouched, asked: api.CodeNoLeader,
-			stale: api.CodeUnavailable},
+			stale: wire.CodeUnavailable},
+		"a revoked member": {holder: thief, asked: wire.CodeUnauthorized, stale: wire.CodeUnavailable},
+		"the word of a revoked member": {holder: thief, header: vouched, asked: wire.CodeNoLeader,
+			stale: wire.CodeUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a.holder = test.holder

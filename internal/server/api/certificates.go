@@ -38,7 +38,7 @@ func (h *Handler) revokeCertificate(ctx context.Context, req *revocationInput) (
 	serial := state.SerialForm(req.Body.Serial)
 	if serial == "" {
 		return nil, &wire.Error{
-			Code: CodeInvalid, Message: "a serial number is hexadecimal, as novaplan tls cert show has it",
+			Code: wire.CodeInvalid, Message: "a serial number is hexadecimal, as novaplan tls cert show has it",
 		}
 	}
 	c := callOf(ctx)

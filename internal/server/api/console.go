@@ -92,7 +92,7 @@ func (h *Handler) findConsoleInstance(ctx context.Context, text string) (*state.
 	instance, ok := h.Planner.State().Instances.Get(string(address))
 	if !ok || !scopeOf(ctx).Widest().Owns(address) {
 		return nil, &wire.Error{
-			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; `novaplan status` lists what does", address),
+			Code: wire.CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; `novaplan status` lists what does", address),
 		}
 	}
 	return instance, nil
@@ -169,7 +169,7 @@ func (h *Handler) upgradeConnection(
 ) {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if errors.Is(err, http.ErrNotSupported) {
-		err = &wire.Error{Code: CodeInvalid, Message: "a console takes over its connection: ask for it over HTTP/1.1"}
+		err = &wire.Error{Code: wire.CodeInvalid, Message: "a console takes over its connection: ask for it over HTTP/1.1"}
 	}
 	if err != nil {
 		problem.Write(w, fmt.Errorf("console: %w", err), requestIDOf(ctx))

@@ -124,7 +124,7 @@ func (h *Handler) serveConsoleSocket(
 	console, visitor := consoleKey{Address: string(address), Kind: req.Kind}, visitorOf(ctx, req.Viewer)
 	seen := h.viewers.Status(console, visitor)
 	if req.Kind != kindVNC && !req.Force && len(seen.Others) > 0 {
-		return &wire.Error{Code: CodeBusy, Message: strings.Join(seen.Others, ", ") + " has this console open"}
+		return &wire.Error{Code: wire.CodeBusy, Message: strings.Join(seen.Others, ", ") + " has this console open"}
 	}
 	release, err := h.admitConsoleSocket(callOf(ctx).caller, seen)
 	if err != nil {
@@ -153,13 +153,13 @@ func (h *Handler) admitConsoleSocket(caller auth.Caller, seen presenceStatus) (r
 	}
 	release, ok := h.viewers.AddSocket(caller.Session, maxSessionSockets)
 	if !ok {
-		return nil, &wire.Error{Code: CodeTooMany, Message: fmt.Sprintf(
+		return nil, &wire.Error{Code: wire.CodeTooMany, Message: fmt.Sprintf(
 			"this session has %d connections to consoles already: close some windows", maxSessionSockets)}
 	}
 	if caller.IsConsoleOnly() && !seen.Announced {
 		if _, ok := h.visits.Take(caller.Session); !ok {
 			release()
-			return nil, &wire.Error{Code: CodeTooMany, Message: "this console was opened too often: wait a minute"}
+			return nil, &wire.Error{Code: wire.CodeTooMany, Message: "this console was opened too often: wait a minute"}
 		}
 	}
 	return release, nil

@@ -21,12 +21,12 @@ func checkCredentials(caller auth.Caller, st state.State) error {
 	switch token, known := st.Tokens.Get(caller.ID); {
 	case caller.Kind == auth.ByToken && !(known && token.Live(st.Time, time.Now())):
 		return &wire.Error{
-			Code: CodeUnauthorized, Message: "this token is no longer valid",
+			Code: wire.CodeUnauthorized, Message: "this token is no longer valid",
 			Detail: []string{"It was revoked, or has expired."},
 		}
 	case caller.Kind != auth.ByToken && caller.Revocable() && st.CertificateRevoked(caller.ID):
 		return &wire.Error{
-			Code: CodeUnauthorized, Message: "this certificate is no longer valid",
+			Code: wire.CodeUnauthorized, Message: "this certificate is no longer valid",
 			Detail: []string{"It was revoked."},
 		}
 	}

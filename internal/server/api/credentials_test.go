@@ -90,7 +90,7 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 			}
 			defer resp.Body.Close()
 			if resp.StatusCode == http.StatusUnauthorized {
-				return &wire.Error{Code: api.CodeUnauthorized}
+				return &wire.Error{Code: wire.CodeUnauthorized}
 			}
 			return errors.New(resp.Status)
 		},
@@ -108,7 +108,7 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 			if err != nil || !strings.Contains(string(said), "novaplan: this token is no longer valid") {
 				return errors.Join(errors.New(string(said)), err)
 			}
-			return &wire.Error{Code: api.CodeUnauthorized} // a serial port has no other end than that
+			return &wire.Error{Code: wire.CodeUnauthorized} // a serial port has no other end than that
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -139,7 +139,7 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 			h.propose(state.Command{RevokeToken: &state.RevokeToken{ID: id}})
 			select {
 			case err := <-ended:
-				if api.AsError(err).Code != api.CodeUnauthorized {
+				if api.AsError(err).Code != wire.CodeUnauthorized {
 					t.Errorf("it ended with %v", err)
 				}
 			case <-time.After(time.Minute):

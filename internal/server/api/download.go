@@ -117,17 +117,17 @@ func findDisk(
 	_, isShelved := st.Shelved.Get(string(d.Of))
 	switch {
 	case !sc.Owns(d.Of), names == nil && !isShelved:
-		return d, about, &wire.Error{Code: CodeNotFound, Message: "there is no " + string(d.Of) + " with disks",
+		return d, about, &wire.Error{Code: wire.CodeNotFound, Message: "there is no " + string(d.Of) + " with disks",
 			Detail: []string{"`novaplan status`, `novaplan snapshot list` and `novaplan backup list` show what there is."}}
 	case names == nil:
-		return d, about, &wire.Error{Code: CodeRefused, Message: string(d.Of) + " is shelved",
+		return d, about, &wire.Error{Code: wire.CodeRefused, Message: string(d.Of) + " is shelved",
 			Detail: []string{`Apply state = "stopped" for it first, or download one of its backups.`}}
 	case req.Disk == "" && len(names) == 1:
 		req.Disk = names[0]
 	}
 	d.Disk = cmp.Or(req.Disk, "root")
 	if !slices.Contains(names, d.Disk) {
-		return d, about, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("%s has no disk %.64q", d.Of, d.Disk),
+		return d, about, &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf("%s has no disk %.64q", d.Of, d.Disk),
 			Detail: []string{"Choose one with -disk: " + strings.Join(names, ", ") + "."}}
 	}
 	about.Name, about.Others = d.Disk, slices.DeleteFunc(names, func(name string) bool { return name == d.Disk })
@@ -197,7 +197,7 @@ func (h *Handler) approveCopy(ctx context.Context, by string, ask plan.Ask) (str
 			return "", errors.New("the copy for the download was withdrawn")
 		}
 	}
-	return "", cmp.Or[error](err, &wire.Error{Code: CodeStale, Message: "the fleet kept changing: try again"})
+	return "", cmp.Or[error](err, &wire.Error{Code: wire.CodeStale, Message: "the fleet kept changing: try again"})
 }
 
 // refusalOfCopy says why a plan lacks the snapshot of a download.
@@ -211,7 +211,7 @@ func refusalOfCopy(p *plan.Plan, of spec.Address) error {
 			Summary: string(of) + " can't be copied now", Detail: []string{"`novaplan status` shows why."},
 		}
 	}
-	return &wire.Error{Code: CodeRefused, Message: m.Summary, Detail: m.Detail}
+	return &wire.Error{Code: wire.CodeRefused, Message: m.Summary, Detail: m.Detail}
 }
 
 // pieceWait is how long a client may read nothing. It then counts as dead, so that its copy is deleted.

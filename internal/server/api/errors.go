@@ -12,28 +12,6 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 )
 
-// The error codes that this package uses. Package wire defines and documents all codes.
-const (
-	CodeInvalid      = wire.CodeInvalid
-	CodeNotFound     = wire.CodeNotFound
-	CodeReadOnly     = wire.CodeReadOnly
-	CodeBusy         = wire.CodeBusy
-	CodeRefused      = wire.CodeRefused
-	CodeOverQuota    = wire.CodeOverQuota
-	CodeStale        = wire.CodeStale
-	CodeNoKey        = wire.CodeNoKey
-	CodeOldMember    = wire.CodeOldMember
-	CodeUnauthorized = wire.CodeUnauthorized
-	CodeForbidden    = wire.CodeForbidden
-	CodeWrongMethod  = wire.CodeWrongMethod
-	CodeTooMany      = wire.CodeTooMany
-	CodeNoLeader     = wire.CodeNoLeader
-	CodeUnavailable  = wire.CodeUnavailable
-	CodeCompacted    = wire.CodeCompacted
-	CodeFailed       = wire.CodeFailed
-	CodeBug          = wire.CodeBug
-)
-
 // AsError returns err in wire form, with the code that fits its type.
 func AsError(err error) *wire.Error { return problem.AsError(err) }
 
@@ -58,5 +36,5 @@ func (h *Handler) readOnlyError() *wire.Error {
 	if reason == "" {
 		reason = "this command only reads"
 	}
-	return &wire.Error{Code: CodeReadOnly, Message: reason}
+	return &wire.Error{Code: wire.CodeReadOnly, Message: reason}
 }

@@ -55,7 +55,7 @@ func (in *eventsInput) lastSeen(st state.State) (uint64, error) {
 		}
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return 0, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("%q is no number of an event", text)}
+			return 0, &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf("%q is no number of an event", text)}
 		}
 		return n, nil
 	}
@@ -71,7 +71,7 @@ func (h *Handler) followEvents(ctx context.Context, req *eventsInput) (*huma.Str
 	}
 	if after > st.LastEvent && req.Stale { // this member lags or the record was replaced; only the leader knows which
 		return nil, &wire.Error{
-			Code: CodeUnavailable,
+			Code: wire.CodeUnavailable,
 			Message: fmt.Sprintf("this member knows the events up to %d only: ask another, or without stale",
 				st.LastEvent),
 		}
@@ -104,7 +104,7 @@ func CheckResumable(after, oldest, newest uint64) error {
 
 func compactedError(after, oldest uint64) error {
 	return &wire.Error{
-		Code:    CodeCompacted,
+		Code:    wire.CodeCompacted,
 		Message: fmt.Sprintf("events after %d are gone, the oldest that is kept is %d", after, oldest),
 		Detail:  []string{"Look at the state as it is now, then follow from there."},
 	}
@@ -114,7 +114,7 @@ func compactedError(after, oldest uint64) error {
 // reused.
 func historyReplacedError(after, newest uint64) error {
 	return &wire.Error{
-		Code: CodeCompacted,
+		Code: wire.CodeCompacted,
 		Message: fmt.Sprintf("event %d is not in this history, which ends at %d: "+
 			"the record was restored from an archive", after, newest),
 		Detail: []string{"Look at the state as it is now, then follow from there."},

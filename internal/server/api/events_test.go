@@ -113,7 +113,7 @@ func TestCompactedEvents(t *testing.T) {
 		t.Errorf("%d %s", status, body)
 	}
 	err := h.as(state.Viewer).Events(t.Context(), oldest-2, false, nil, nil)
-	if api.AsError(err).Code != api.CodeCompacted {
+	if api.AsError(err).Code != wire.CodeCompacted {
 		t.Errorf("from the last that is gone: %v", err)
 	}
 	err = h.as(state.Viewer).Events(t.Context(), oldest-1, false, func(e wire.HistoryEvent) error {
@@ -227,7 +227,7 @@ func TestEventsAfterARestore(t *testing.T) {
 				record.replace(old)
 				return nil
 			}, nil)
-			if api.AsError(err).Code != api.CodeCompacted {
+			if api.AsError(err).Code != wire.CodeCompacted {
 				t.Errorf("while following: %v", err)
 			}
 			if newer > 0 {

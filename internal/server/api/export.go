@@ -41,7 +41,7 @@ func (h *Handler) buildExport(ctx context.Context) (*export.Folder, error) {
 	case !ok || h.Record == nil:
 		return nil, h.readOnlyError()
 	case !scopeOf(ctx).Selected:
-		return nil, &wire.Error{Code: CodeInvalid, Message: "which stack? Name it in " + wire.StackHeader}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "which stack? Name it in " + wire.StackHeader}
 	}
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h *Handler) handOver(ctx context.Context, req *in[wire.HandOverRequest]) (
 func (h *Handler) undeleteServer(ctx context.Context, req *in[wire.UndeleteRequest]) (*out[struct{}], error) {
 	st, c := h.Planner.State(), callOf(ctx)
 	if trash, ok := st.Trash.Get(req.Body.ID); !ok || !c.scope.Owns(trash.Instance) {
-		return nil, &wire.Error{Code: CodeNotFound, Message: req.Body.ID + " is not in the trash"}
+		return nil, &wire.Error{Code: wire.CodeNotFound, Message: req.Body.ID + " is not in the trash"}
 	}
 	puts, refused := st.RestorePuts(req.Body.ID)
 	if refused != nil {

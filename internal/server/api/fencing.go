@@ -38,7 +38,7 @@ func (h *Handler) switchHost(
 	}
 	st, address := h.Planner.State(), spec.Address(req.Address)
 	if st.HostMode(address) == "" {
-		return nil, &wire.Error{Code: CodeNotFound, Message: "the applied spec has no host at " + req.Address}
+		return nil, &wire.Error{Code: wire.CodeNotFound, Message: "the applied spec has no host at " + req.Address}
 	}
 	// The stages have events, but those lack the caller's address and the requests that were refused.
 	if isPoll := verb == "unfence" && req.ByHand && st.HostFencing(address).Stage == state.HostReturning; !isPoll {

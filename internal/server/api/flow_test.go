@@ -93,7 +93,7 @@ func TestAnApplyOutlivesItsClient(t *testing.T) {
 	if err != nil || result == nil || result.Done != 5 || len(finished) != 5 {
 		t.Errorf("who follows hears %+v, %v, %v", result, finished, err)
 	}
-	if err := h.as(state.Viewer).Follow(t.Context(), "nobody", nil); api.AsError(err).Code != api.CodeNotFound {
+	if err := h.as(state.Viewer).Follow(t.Context(), "nobody", nil); api.AsError(err).Code != wire.CodeNotFound {
 		t.Errorf("a request that was never made: %v", err)
 	}
 }
@@ -209,7 +209,7 @@ func TestRollback(t *testing.T) {
 		t.Errorf("1 and 3 differ: %+v, %v", d, err)
 	}
 	if _, err := c.Plan(t.Context(),
-		wire.PlanRequest{From: wire.From{Revision: 9}}); api.AsError(err).Code != api.CodeNotFound {
+		wire.PlanRequest{From: wire.From{Revision: 9}}); api.AsError(err).Code != wire.CodeNotFound {
 		t.Errorf("a revision that isn't there: %v", err)
 	}
 }
@@ -226,7 +226,7 @@ func TestAPendingPlanIsApproved(t *testing.T) {
 		Why: []string{"auto_apply is none"}, Folder: "/srv/spec",
 		Message: "saved in /srv/spec", Commit: "c0ffee",
 	}
-	if _, err := h.as(state.Viewer).SubmitPlan(t.Context(), submit); api.AsError(err).Code != api.CodeForbidden {
+	if _, err := h.as(state.Viewer).SubmitPlan(t.Context(), submit); api.AsError(err).Code != wire.CodeForbidden {
 		t.Errorf("a viewer submits: %v", err)
 	}
 	id, err := c.SubmitPlan(t.Context(), submit)
@@ -260,7 +260,7 @@ func TestAPendingPlanIsApproved(t *testing.T) {
 		rev.Commit != "c0ffee" {
 		t.Errorf("the history says of it %+v", rev)
 	}
-	if err := c.DropPlan(t.Context(), id, ""); api.AsError(err).Code != api.CodeNotFound {
+	if err := c.DropPlan(t.Context(), id, ""); api.AsError(err).Code != wire.CodeNotFound {
 		t.Errorf("drop what is gone: %v", err)
 	}
 }
@@ -290,7 +290,7 @@ func TestCancelWithdrawsOnlyOnesOwn(t *testing.T) {
 	if mine.Phase != state.Cancelled || theirs.Phase == state.Cancelled {
 		t.Errorf("mine is %s, theirs %s", mine.Phase, theirs.Phase)
 	}
-	if err := c.Cancel(t.Context(), wire.CancelRequest{}); api.AsError(err).Code != api.CodeInvalid {
+	if err := c.Cancel(t.Context(), wire.CancelRequest{}); api.AsError(err).Code != wire.CodeInvalid {
 		t.Errorf("everybody's: %v", err)
 	}
 }
@@ -298,7 +298,7 @@ func TestCancelWithdrawsOnlyOnesOwn(t *testing.T) {
 func TestTokensThroughTheAPI(t *testing.T) {
 	h := newFixture(t)
 	admin := h.as(state.Admin)
-	if _, err := admin.Bootstrap(t.Context()); api.AsError(err).Code != api.CodeRefused {
+	if _, err := admin.Bootstrap(t.Context()); api.AsError(err).Code != wire.CodeRefused {
 		t.Errorf("a first token after others: %v", err)
 	}
 	made, err := admin.CreateToken(t.Context(), wire.TokenRequest{Name: "ci", Role: "viewer", Seconds: 3600})
@@ -319,7 +319,7 @@ func TestTokensThroughTheAPI(t *testing.T) {
 	if err := admin.RevokeToken(t.Context(), made.ID); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.as("ci").Revisions(t.Context()); api.AsError(err).Code != api.CodeUnauthorized {
+	if _, err := h.as("ci").Revisions(t.Context()); api.AsError(err).Code != wire.CodeUnauthorized {
 		t.Errorf("a revoked token: %v", err)
 	}
 	h.until("the failed login is in the history", func(st state.State) bool {
@@ -331,7 +331,7 @@ func TestTokensThroughTheAPI(t *testing.T) {
 		return false
 	})
 	if _, err := admin.CreateToken(t.Context(),
-		wire.TokenRequest{Name: "x", Role: "root"}); api.AsError(err).Code != api.CodeInvalid {
+		wire.TokenRequest{Name: "x", Role: "root"}); api.AsError(err).Code != wire.CodeInvalid {
 		t.Errorf("an unknown role: %v", err)
 	}
 }
@@ -419,7 +419,7 @@ func TestCertificatesAreRevokedThroughTheAPI(t *testing.T) {
 		t.Errorf("the history has %q", lines)
 	}
 	if err := admin.RevokeCertificate(t.Context(),
-		wire.Revocation{Serial: "alice"}); api.AsError(err).Code != api.CodeInvalid {
+		wire.Revocation{Serial: "alice"}); api.AsError(err).Code != wire.CodeInvalid {
 		t.Errorf("no serial number: %v", err)
 	}
 }
@@ -435,7 +435,7 @@ func TestSettingsThroughTheAPI(t *testing.T) {
 		t.Errorf("%v\n%s", err, diff)
 	}
 	if err := h.as(state.Admin).SetSettings(t.Context(),
-		wire.Settings{AutoApply: "some"}); api.AsError(err).Code != api.CodeInvalid {
+		wire.Settings{AutoApply: "some"}); api.AsError(err).Code != wire.CodeInvalid {
 		t.Errorf("nonsense: %v", err)
 	}
 	if err := h.as(state.Admin).SetSettings(t.Context(), wire.Settings{CapCount: 4}); err != nil {
@@ -449,7 +449,7 @@ func TestSettingsThroughTheAPI(t *testing.T) {
 	if err := h.as(state.Admin).ReplaceSettings(t.Context(), want, mine); err != nil {
 		t.Fatal(err)
 	}
-	if err := h.as(state.Admin).ReplaceSettings(t.Context(), want, yours); api.AsError(err).Code != api.CodeStale {
+	if err := h.as(state.Admin).ReplaceSettings(t.Context(), want, yours); api.AsError(err).Code != wire.CodeStale {
 		t.Errorf("of two who change the same settings the second hears %v", err)
 	}
 	if got, err = h.as(state.Viewer).Settings(t.Context()); err != nil || got.AutoApply != "safe" {

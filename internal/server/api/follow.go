@@ -43,7 +43,7 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 	}
 	ids = sc.Operations(st, ids)
 	if !ok && len(ids) == 0 {
-		return nil, &wire.Error{Code: CodeNotFound, Message: "there is no request " + req.Request + " any more"}
+		return nil, &wire.Error{Code: wire.CodeNotFound, Message: "there is no request " + req.Request + " any more"}
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)

@@ -71,7 +71,7 @@ func (h *Handler) forwardToLeader(w http.ResponseWriter, r *http.Request, leader
 // leaderDeposedError reports that the leader received a request and was deposed before it responded.
 func leaderDeposedError(err error) error {
 	return &wire.Error{
-		Code: CodeUnavailable, Message: "another member leads now, and the one before didn't answer: " +
+		Code: wire.CodeUnavailable, Message: "another member leads now, and the one before didn't answer: " +
 			"what was asked may have been carried out",
 		Detail: []string{"Ask again with the same Idempotency-Key, or look at the status first.", err.Error()},
 	}

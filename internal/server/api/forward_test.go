@@ -83,7 +83,7 @@ func TestFollowersPassOn(t *testing.T) {
 	if err != nil || !strings.HasPrefix(revs.Revisions[0].By, "token the operator") {
 		t.Errorf("by %+v, %v", revs, err)
 	}
-	if _, err := m.at(state.Viewer, m.follower.URL).Tokens(t.Context()); api.AsError(err).Code != api.CodeForbidden {
+	if _, err := m.at(state.Viewer, m.follower.URL).Tokens(t.Context()); api.AsError(err).Code != wire.CodeForbidden {
 		t.Errorf("a viewer through a follower: %v", err)
 	}
 }
@@ -118,7 +118,7 @@ func TestStaleReads(t *testing.T) {
 		t.Errorf("stale instances: %s", resp.Status)
 	}
 	if _, err := m.at(state.Operator, m.follower.URL).Plan(t.Context(),
-		wire.PlanRequest{}); api.AsError(err).Code != api.CodeNoLeader {
+		wire.PlanRequest{}); api.AsError(err).Code != wire.CodeNoLeader {
 		t.Errorf("a plan without a leader: %v", err)
 	}
 }

@@ -53,7 +53,7 @@ func (h *Handler) Mount(f Frontend) http.Handler {
 				if value == http.ErrAbortHandler || seen.begun {
 					panic(http.ErrAbortHandler)
 				}
-				f.Refuse(seen, r, x, &wire.Error{Code: CodeBug, Message: fmt.Sprint("this is a bug of novaplan: ",
+				f.Refuse(seen, r, x, &wire.Error{Code: wire.CodeBug, Message: fmt.Sprint("this is a bug of novaplan: ",
 					value)})
 			}
 			h.Log.Debug("request", "method", r.Method, "path", r.URL.Path, "status", seen.status,
@@ -157,7 +157,7 @@ func (x *Exchange) Admit(caller auth.Caller) error {
 		return err
 	}
 	if wait, ok := x.h.limits.Take(caller.Account()); !ok {
-		return problem.TryLater(CodeTooMany, wait, "too many requests of "+caller.String())
+		return problem.TryLater(wire.CodeTooMany, wait, "too many requests of "+caller.String())
 	}
 	x.release()
 	end, err := x.h.budget.Open(caller)

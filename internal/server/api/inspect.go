@@ -79,7 +79,7 @@ func parseGoneHosts(named []string) ([]spec.Address, error) {
 	for _, a := range gone {
 		if a.Kind() != "host" {
 			return nil, &wire.Error{
-				Code: CodeInvalid, Message: fmt.Sprintf("gone: %s is no host: write its address, like host.kvm2", a),
+				Code: wire.CodeInvalid, Message: fmt.Sprintf("gone: %s is no host: write its address, like host.kvm2", a),
 			}
 		}
 	}

@@ -70,7 +70,7 @@ const maxJoinBody = 16 << 10
 
 func byHandError() error {
 	return &wire.Error{
-		Code: CodeNotFound, Message: enroll.ErrByHand.Error(),
+		Code: wire.CodeNotFound, Message: enroll.ErrByHand.Error(),
 		Detail: []string{"Join tokens need servers from `novaplan server init`. See docs/servers/servers.md."},
 	}
 }
@@ -178,7 +178,7 @@ func explainJoinRefusal(err error, token *state.JoinToken, name string) error {
 	refused, ok := errors.AsType[*state.Refusal](err)
 	switch {
 	case ok && refused.Code == state.WrongOwner:
-		return &wire.Error{Code: CodeRefused, Message: refused.Message, Detail: []string{
+		return &wire.Error{Code: wire.CodeRefused, Message: refused.Message, Detail: []string{
 			"Choose another name with -name. To replace a member that is gone, first run " +
 				advise.Command("operator raft delete %s", name) + ". An unused token stays valid.",
 		}}
@@ -188,7 +188,7 @@ func explainJoinRefusal(err error, token *state.JoinToken, name string) error {
 			another = "`novaplan server token create -login`"
 		}
 		return &wire.Error{
-			Code: CodeUnauthorized, Message: refused.Message,
+			Code: wire.CodeUnauthorized, Message: refused.Message,
 			Detail: []string{"Make another with " + another + ", as an admin or as root on a server."},
 		}
 	}
@@ -198,7 +198,7 @@ func explainJoinRefusal(err error, token *state.JoinToken, name string) error {
 func (h *Handler) join(ctx context.Context, req *in[wire.JoinRequest]) (*out[wire.Admission], error) {
 	wanted, key, err := pki.ParseRequest(req.Body.Request)
 	if err != nil {
-		return nil, &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}
 	}
 	server := &state.Enrolled{Series: pki.SeriesOf(key), Name: wanted.Name}
 	token, err := h.findJoinToken(ctx, req.Body.Token, server.Series)
@@ -214,7 +214,7 @@ func (h *Handler) join(ctx context.Context, req *in[wire.JoinRequest]) (*out[wir
 	}
 	admission, err := admitter.Admit(wanted, key) // First, so that a failure doesn't spend the token.
 	if err != nil {
-		return nil, &wire.Error{Code: CodeRefused, Message: err.Error()}
+		return nil, &wire.Error{Code: wire.CodeRefused, Message: err.Error()}
 	}
 	admission.Members, err = h.joinAddresses(ctx)
 	if err != nil {
@@ -232,7 +232,7 @@ func (h *Handler) join(ctx context.Context, req *in[wire.JoinRequest]) (*out[wir
 func (h *Handler) checkJoiner(ctx context.Context, name string, level uint32) error {
 	st := h.Planner.State()
 	if level < st.Level {
-		return &wire.Error{Code: CodeRefused, Message: fmt.Sprintf(
+		return &wire.Error{Code: wire.CodeRefused, Message: fmt.Sprintf(
 			"this novaplan is older than the servers' record: install version %s here", h.Identity.Version)}
 	}
 	members, err := h.Members.Members(ctx)
@@ -263,7 +263,7 @@ func (h *Handler) logInAsAdmin(ctx context.Context, req *in[wire.AdminLoginReque
 	}
 	made, ok := h.Record.State().Tokens.Get(create.ID)
 	if !ok {
-		return nil, &wire.Error{Code: CodeFailed, Message: "the token was made and revoked at once"}
+		return nil, &wire.Error{Code: wire.CodeFailed, Message: "the token was made and revoked at once"}
 	}
 	login.Token = h.fromToken(made)
 	return respond(login)

@@ -32,7 +32,7 @@ func BelowFloorError(level uint32, members []wire.Member) *wire.Error {
 			old = append(old, fmt.Sprintf("%s (novaplan %s)", m.ID, m.Version))
 		}
 	}
-	e := &wire.Error{Code: CodeOldMember, Message: fmt.Sprintf(
+	e := &wire.Error{Code: wire.CodeOldMember, Message: fmt.Sprintf(
 		"the servers must be upgraded first: their record is at level %d, and this novaplan needs level %d",
 		level, state.Floor)}
 	if len(old) > 0 {

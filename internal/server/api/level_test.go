@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
@@ -43,7 +42,7 @@ func TestRecordBelowTheFloorNamesWhatToUpgrade(t *testing.T) {
 		c, before := h.as(state.Admin), h.rec.State().Settings
 		_, readErr := c.Status(t.Context(), wire.StatusRequest{})
 		for _, err := range []error{readErr, c.SetSettings(t.Context(), wire.Settings{AutoApply: "none"})} {
-			if e, ok := errors.AsType[*wire.Error](err); !ok || e.Code != api.CodeOldMember ||
+			if e, ok := errors.AsType[*wire.Error](err); !ok || e.Code != wire.CodeOldMember ||
 				!strings.Contains(strings.Join(e.Detail, " "), want) || !h.rec.State().Settings.Same(before) {
 				t.Errorf("want %q, got %#v", want, err)
 			}

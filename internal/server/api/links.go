@@ -56,7 +56,7 @@ func (h *Handler) resolveConsoleScope(c *call, console *wire.ConsoleScope) (stat
 	instance, ok := h.Planner.State().Instances.Get(string(address))
 	if !ok || !c.scope.Widest().Owns(address) {
 		return state.ConsoleScope{}, &wire.Error{
-			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
+			Code: wire.CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
 		}
 	}
 	return state.ConsoleScope{Address: address, UUID: instance.UUID, Kind: console.Kind}, nil
@@ -98,12 +98,12 @@ func checkLinkUse(link *state.Session, purpose string, browser auth.Caller) erro
 	switch {
 	case purpose != "" && purpose != kind:
 		return &wire.Error{
-			Code: CodeInvalid, Message: fmt.Sprintf("this link is for a %s, not for a %s", kind, purpose),
+			Code: wire.CodeInvalid, Message: fmt.Sprintf("this link is for a %s, not for a %s", kind, purpose),
 			Detail: []string{"It is still valid. Open it exactly as novaplan printed it."},
 		}
 	case kind == "login" && browser.Session != "" && browser.Key() != owner.Key():
 		return &wire.Error{
-			Code: CodeRefused, Message: fmt.Sprintf("you are logged in as %s, and this link is for %s", browser, owner),
+			Code: wire.CodeRefused, Message: fmt.Sprintf("you are logged in as %s, and this link is for %s", browser, owner),
 			Detail: []string{"It is still valid. Log out and open it again, or open it in a private window."},
 		}
 	}

@@ -53,18 +53,18 @@ func (h *Handler) admitLogin(ctx context.Context, provider *sso.Provider, page s
 	switch public := h.Page.PublicURL; {
 	case provider == nil:
 		return &wire.Error{
-			Code: CodeNotFound, Message: "this server has no single sign-on",
+			Code: wire.CodeNotFound, Message: "this server has no single sign-on",
 			Detail: []string{"Use a token or a client certificate, or add an oidc block to a member's server.hcl."},
 		}
 	case page != "" && public != "" && page != public+"/":
-		return &wire.Error{Code: CodeInvalid, Message: "single sign-on works at the public_url, " + public + "/"}
+		return &wire.Error{Code: wire.CodeInvalid, Message: "single sign-on works at the public_url, " + public + "/"}
 	case page != "":
 		if err := sso.CheckURL(page); err != nil {
-			return &wire.Error{Code: CodeInvalid, Message: "page " + err.Error()}
+			return &wire.Error{Code: wire.CodeInvalid, Message: "page " + err.Error()}
 		}
 	}
 	if wait, ok := h.signOns.Take(auth.Caller{Kind: auth.Nobody, From: c.caller.From}.Key()); !ok {
-		return problem.TryLater(CodeTooMany, wait, "too many logins from here")
+		return problem.TryLater(wire.CodeTooMany, wait, "too many logins from here")
 	}
 	return nil
 }
@@ -122,12 +122,12 @@ func (h *Handler) identifyPerson(
 	case req.Ticket == "" && req.Secret != "":
 		return provider.Identify(ctx, req)
 	case req.Ticket == "" || req.Secret != "" || req.Stack == nil: // A ticket must not be traded for a newer one.
-		return nil, &wire.Error{Code: CodeInvalid, Message: "send either the login's secret, or a ticket and a stack"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "send either the login's secret, or a ticket and a stack"}
 	}
 	if person := h.tickets.Redeem(req.Ticket); person != nil {
 		return person, nil
 	}
-	return nil, &wire.Error{Code: CodeUnauthorized, Message: "this choice is no longer open: log in again"}
+	return nil, &wire.Error{Code: wire.CodeUnauthorized, Message: "this choice is no longer open: log in again"}
 }
 
 // failLogin reports err like a wrong token, at the same limited rate, and returns the part that is for the caller.
@@ -145,7 +145,7 @@ func (h *Handler) commitLogin(ctx context.Context, p *sso.Person, g wire.Grant) 
 	id, secret, hash := auth.NewToken()
 	owner := auth.Caller{Kind: auth.ByToken, Name: p.Name, ID: id, Person: p.ID}
 	if _, ok := h.logins.Take(owner.Key()); !ok { // There is no Retry-After, because the code is used up.
-		return nil, "", &wire.Error{Code: CodeTooMany, Message: "too many logins of " + p.Name + ": wait a minute"}
+		return nil, "", &wire.Error{Code: wire.CodeTooMany, Message: "too many logins of " + p.Name + ": wait a minute"}
 	}
 	note := callOf(ctx).sessionNote(state.ConsoleScope{}, "")
 	if err := h.propose(ctx, state.Command{CreateToken: &state.CreateToken{
@@ -163,7 +163,7 @@ func (h *Handler) commitLogin(ctx context.Context, p *sso.Person, g wire.Grant) 
 
 // suggestLogin adds the way in to the refusal of a missing or outdated credential.
 func (h *Handler) suggestLogin(err error) error {
-	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == CodeUnauthorized && h.SignOn() != nil {
+	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeUnauthorized && h.SignOn() != nil {
 		e.Detail = append(e.Detail, "To log in as yourself, run `novaplan login`.")
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -61,19 +62,19 @@ func (h *Handler) countCapacity(ctx context.Context, req *capacityInput) (*out[*
 		})
 		if at < 0 {
 			return nil, &wire.Error{
-				Code: CodeNotFound, Message: fmt.Sprintf("the applied spec has no pool %q", req.Pool),
+				Code: wire.CodeNotFound, Message: fmt.Sprintf("the applied spec has no pool %q", req.Pool),
 			}
 		}
 		pool = pools[at].Address
 	}
-	o := planner.FailoverOptions{Served: h.Identity.Command == "server", Servers: h.locateServers(ctx)}
+	o := plan.FailoverOptions{Served: h.Identity.Command == "server", Servers: h.locateServers(ctx)}
 	if hosts := st.Whole().Hosts; req.Host != "" {
 		at := slices.IndexFunc(hosts, func(h spec.Host) bool {
 			return h.Name == req.Host || string(h.Address) == req.Host
 		})
 		if at < 0 {
 			return nil, &wire.Error{
-				Code: CodeNotFound, Message: fmt.Sprintf("the applied spec has no host %q", req.Host),
+				Code: wire.CodeNotFound, Message: fmt.Sprintf("the applied spec has no host %q", req.Host),
 			}
 		}
 		o.Host = hosts[at].Address
@@ -114,7 +115,7 @@ func (h *Handler) advanceRoll(ctx context.Context, req *in[wire.RollRequest]) (*
 	}
 	if step.Step == planner.RollBegin && (step.Options.Roll == nil || step.Options.IsWhatIf()) {
 		return nil, &wire.Error{
-			Code: CodeInvalid, Message: "begin needs the options and the digest of a plan with waves",
+			Code: wire.CodeInvalid, Message: "begin needs the options and the digest of a plan with waves",
 		}
 	}
 	h.rollWatch.NoteStep(h.Planner.State())

@@ -70,7 +70,7 @@ type transferInput struct {
 }
 
 func (h *Handler) noMembersError() error {
-	return &wire.Error{Code: CodeInvalid, Message: "this controller runs inside a command: it has no members"}
+	return &wire.Error{Code: wire.CodeInvalid, Message: "this controller runs inside a command: it has no members"}
 }
 
 func (h *Handler) changeMember(ctx context.Context, action, id string, do func() error) (*out[struct{}], error) {

@@ -90,7 +90,7 @@ func TestWhatHappenedToMembersIsNoted(t *testing.T) {
 	}
 	keep.fails = errors.New("no")
 	for i, err := range do() {
-		if api.AsError(err).Code != api.CodeFailed || api.AsError(err).Message != "no" {
+		if api.AsError(err).Code != wire.CodeFailed || api.AsError(err).Message != "no" {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
@@ -121,9 +121,9 @@ func TestWhatHappenedToMembersIsNoted(t *testing.T) {
 // TestLostLeadershipIsNobodysFault: other members and later tries may be luckier, and clients are told so.
 func TestLostLeadershipIsNobodysFault(t *testing.T) {
 	for want, err := range map[string]error{
-		api.CodeUnavailable: fmt.Errorf("remove: %w", cluster.ErrNotLeader),
-		api.CodeNoLeader:    fmt.Errorf("%w: 1 of 3 voters", cluster.ErrNoLeader),
-		api.CodeFailed:      cluster.ErrWrongOwner,
+		wire.CodeUnavailable: fmt.Errorf("remove: %w", cluster.ErrNotLeader),
+		wire.CodeNoLeader:    fmt.Errorf("%w: 1 of 3 voters", cluster.ErrNoLeader),
+		wire.CodeFailed:      cluster.ErrWrongOwner,
 	} {
 		if got := api.AsError(err).Code; got != want {
 			t.Errorf("%v: %s, want %s", err, got, want)

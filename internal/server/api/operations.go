@@ -103,7 +103,7 @@ func (h *Handler) getOperation(ctx context.Context, st state.State, req *operati
 	o, ok := st.Operations.Get(req.ID)
 	if !ok || !scopeOf(ctx).Widest().Includes(o.Owner()) {
 		return wire.OperationDetail{}, &wire.Error{
-			Code: CodeNotFound, Message: "there is no operation " + req.ID + ", or it ended long ago",
+			Code: wire.CodeNotFound, Message: "there is no operation " + req.ID + ", or it ended long ago",
 		}
 	}
 	return describeOperation(o, scopeOf(ctx).Redactor(st)), nil

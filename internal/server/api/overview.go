@@ -51,7 +51,7 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 			return nil, err
 		}
 		if _, leads := h.Leader(); !leads && !c.stale { // Only the leader observes the hosts.
-			return nil, &wire.Error{Code: CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
+			return nil, &wire.Error{Code: wire.CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
 		}
 		v := h.overview.Of(c.scope, h.buildOverview).Current(st.Index, req.Since)
 		if v.Cursor() != req.Since || !time.Now().Before(deadline) {

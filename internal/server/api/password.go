@@ -40,9 +40,9 @@ func (h *Handler) setPassword(ctx context.Context, req *in[wire.PasswordRequest]
 	case !ok:
 		return nil, h.readOnlyError()
 	case !spec.IsUserName(r.User):
-		return nil, &wire.Error{Code: CodeInvalid, Message: "a user's name is one line without a colon"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "a user's name is one line without a colon"}
 	case r.Password == "" || len(r.Password) > maxPassword || strings.ContainsFunc(r.Password, unicode.IsControl):
-		return nil, &wire.Error{Code: CodeInvalid, Message: "a password is one line of 1 to 512 bytes"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "a password is one line of 1 to 512 bytes"}
 	}
 	h.audit(ctx, state.Note{Kind: "console", Address: instance.Address, Message: "new password requested for " + r.User})
 	return &out[struct{}]{}, passwords.SetPassword(ctx, instance.Address, r.User, r.Password)

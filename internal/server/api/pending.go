@@ -42,7 +42,7 @@ func findPendingPlan(st state.State, id string) (*state.PendingPlan, error) {
 	if p, ok := st.Plans.Get(id); ok {
 		return p, nil
 	}
-	e := &wire.Error{Code: CodeNotFound, Message: fmt.Sprintf("no plan %s waits for approval", id)}
+	e := &wire.Error{Code: wire.CodeNotFound, Message: fmt.Sprintf("no plan %s waits for approval", id)}
 	for other := range st.Plans.All() {
 		e.Detail = append(e.Detail, "There is "+other+".")
 	}
@@ -58,11 +58,11 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 		return nil, h.readOnlyError()
 	}
 	if req.Body.Spec == nil {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "a plan that is left for approval must include its spec"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "a plan that is left for approval must include its spec"}
 	}
 	if scopeOf(ctx).Confined && hasTooMuchText(&req.Body) {
 		return nil, &wire.Error{
-			Code: CodeInvalid, Message: "the message of a plan has 16 KiB at most, and its other texts 256 KiB",
+			Code: wire.CodeInvalid, Message: "the message of a plan has 16 KiB at most, and its other texts 256 KiB",
 		}
 	}
 	desired, err := h.decodeRequestSpec(ctx, req.Body.Spec)
@@ -105,7 +105,7 @@ func (h *Handler) dropPlan(ctx context.Context, req *dropInput) (*out[struct{}],
 	}
 	c := callOf(ctx)
 	if _, ok := c.scope.Narrow(h.Planner.State()).Plans.Get(req.ID); !ok && c.scope.Confined {
-		return nil, &wire.Error{Code: CodeNotFound, Message: "no plan " + req.ID + " waits"}
+		return nil, &wire.Error{Code: wire.CodeNotFound, Message: "no plan " + req.ID + " waits"}
 	}
 	return &out[struct{}]{}, h.propose(ctx, state.Command{DropPlan: &state.DropPlan{
 		ID: req.ID, Reason: req.Reason, By: c.caller.String(), Request: c.requestID, From: c.caller.From,

@@ -41,7 +41,7 @@ func (h *Handler) computePlan(ctx context.Context, req *in[wire.PlanRequest]) (*
 	text, options := req.Body.Text, req.Body.Options
 	if text != "" && text != "normal" && text != "wide" {
 		return nil, &wire.Error{
-			Code: CodeInvalid, Message: fmt.Sprintf("body.text: want normal or wide, not %.20q", text),
+			Code: wire.CodeInvalid, Message: fmt.Sprintf("body.text: want normal or wide, not %.20q", text),
 		}
 	}
 	e, err := h.resolvePlanSpec(ctx, &req.Body)
@@ -75,14 +75,14 @@ func (h *Handler) resolveSpecOrFolder(ctx context.Context, req *wire.PlanRequest
 		return h.resolveSpec(ctx, req.Spec, req.From)
 	case req.Spec != nil || req.From != (wire.From{}):
 		return nil, &wire.Error{
-			Code: CodeInvalid, Message: "a request is about one spec: folder excludes spec and from",
+			Code: wire.CodeInvalid, Message: "a request is about one spec: folder excludes spec and from",
 		}
 	case h.FolderSpec != nil && !scopeOf(ctx).Confined:
 		if s, err := h.FolderSpec(); s != nil || err != nil {
 			return s, err
 		}
 	}
-	return nil, &wire.Error{Code: CodeNotFound, Message: "this server has read no valid spec from a spec_dir"}
+	return nil, &wire.Error{Code: wire.CodeNotFound, Message: "this server has read no valid spec from a spec_dir"}
 }
 
 // addPlanText fills in the text of a plan for desired, which is nil for the applied spec.
@@ -169,7 +169,7 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 		return nil, scope.NotFound(address)
 	}
 	if why := scope.SchedulerBar(callOf(ctx).caller, h.Planner.State(), desired); why != "" {
-		return nil, &wire.Error{Code: CodeForbidden, Message: "the external scheduler can't be asked: " + why}
+		return nil, &wire.Error{Code: wire.CodeForbidden, Message: "the external scheduler can't be asked: " + why}
 	}
 	var found *planner.Explanation
 	seen := h.LastObservation()

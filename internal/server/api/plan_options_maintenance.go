@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,7 +34,7 @@ func parseMaintenance(o wire.Options, opts *plan.Options) error {
 		}
 	}
 	if r := o.Roll; r != nil {
-		opts.Roll = &planner.RollOptions{
+		opts.Roll = &plan.RollOptions{
 			Continue: r.Continue, Hosts: asNames(r.Hosts), Max: r.Max, StopUnmovable: r.StopUnmovable,
 			AllowForeign: r.AllowForeign,
 		}

@@ -84,7 +84,7 @@ func (p policy) check(c auth.Caller) *wire.Error {
 	if c.Tenant != "" && !p.anyone {
 		if p.stackRole == "" {
 			return &wire.Error{
-				Code: CodeForbidden, Message: c.String() + " may not do this: it is of stack " + c.Tenant +
+				Code: wire.CodeForbidden, Message: c.String() + " may not do this: it is of stack " + c.Tenant +
 					", this needs a credential for the whole fleet",
 			}
 		}
@@ -96,7 +96,7 @@ func (p policy) check(c auth.Caller) *wire.Error {
 	case c.IsConsoleOnly() && p.links != linksNever: // authenticate has matched the console to the request
 		return nil
 	case c.Kind == auth.Nobody:
-		return &wire.Error{Code: CodeUnauthorized, Message: "authentication required", Detail: []string{
+		return &wire.Error{Code: wire.CodeUnauthorized, Message: "authentication required", Detail: []string{
 			"Give a token (NOVAPLAN_TOKEN) or a client certificate (NOVAPLAN_CLIENT_CERT, NOVAPLAN_CLIENT_KEY).",
 		}}
 	}
@@ -105,7 +105,7 @@ func (p policy) check(c auth.Caller) *wire.Error {
 		role = "no role"
 	}
 	return &wire.Error{
-		Code: CodeForbidden, Message: c.String() + " may not do this: it has " + role + ", this needs " + p.name(),
+		Code: wire.CodeForbidden, Message: c.String() + " may not do this: it has " + role + ", this needs " + p.name(),
 	}
 }
 

@@ -30,12 +30,12 @@ func (h *Handler) setPower(ctx context.Context, req *in[wire.PowerRequest]) (*st
 		return nil, scope.NotFound(address)
 	case !st.OwnedByAPI(address.Tenant()):
 		return nil, &wire.Error{
-			Code: CodeRefused, Message: "a folder owns " + string(address),
+			Code: wire.CodeRefused, Message: "a folder owns " + string(address),
 			Detail: []string{"Run " + advise.Command("start %s", address) + " or " +
 				advise.Command("stop %s", address) + " in that folder."},
 		}
 	case h.SetPower == nil:
-		return nil, &wire.Error{Code: CodeReadOnly, Message: "only a server changes the stacks of API clients"}
+		return nil, &wire.Error{Code: wire.CodeReadOnly, Message: "only a server changes the stacks of API clients"}
 	}
 	return nil, h.SetPower(ctx, c.caller, c.requestID, address, spec.Power(req.Body.State))
 }

@@ -89,8 +89,8 @@ func TestRefusalsAreTheSameEverywhere(t *testing.T) {
 		{"many that expand", "/v1/status", zeros(100, 200<<10), 413, wire.CodeTooLarge},
 		{"many instances", "/v1/plan", planBody(h.encoded(fleet(3000, ""))), 413, wire.CodeTooLarge},
 		{"much that instances share", "/v1/plan", planBody(h.encoded(shared)), 413, wire.CodeTooLarge},
-		{"forbidden", "/v1/apply", long, 403, api.CodeForbidden},
-		{"no body", "/v1/plan", "", 422, api.CodeInvalid},
+		{"forbidden", "/v1/apply", long, 403, wire.CodeForbidden},
+		{"no body", "/v1/plan", "", 422, wire.CodeInvalid},
 		{"what fits", "/v1/plan", planBody(h.encoded(fleet(3, ""))), 200, ""},
 	} {
 		for way, server := range servers {

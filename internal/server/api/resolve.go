@@ -30,7 +30,7 @@ func (h *Handler) resolveInstance(ctx context.Context, req *in[wire.ResolveReque
 	}
 	body := req.Body
 	if _, ok := h.Planner.State().Instances.Get(body.Address); !ok {
-		return nil, &wire.Error{Code: CodeNotFound,
+		return nil, &wire.Error{Code: wire.CodeNotFound,
 			Message: "the record has no " + body.Address + " on any host; `novaplan status` lists the instances"}
 	}
 	body.By = callOf(ctx).actor(body.By)

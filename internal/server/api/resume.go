@@ -21,14 +21,14 @@ func (h *Handler) registerResumeRoute() {
 
 func (h *Handler) resumeStacks(ctx context.Context, req *in[wire.ResumeRequest]) (*out[wire.Resumed], error) {
 	if req.Body.All == (len(req.Body.Stacks) > 0) {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "give either stacks or all"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "give either stacks or all"}
 	}
 	st := h.Planner.State()
 	tenants := append([]string{""}, st.Tenants()...)
 	for _, name := range req.Body.Stacks {
 		if name != st.StackName("") && !slices.Contains(tenants[1:], name) {
 			return nil, &wire.Error{
-				Code: CodeNotFound, Message: fmt.Sprintf("there is no stack %q; `novaplan stacks` lists them", name),
+				Code: wire.CodeNotFound, Message: fmt.Sprintf("there is no stack %q; `novaplan stacks` lists them", name),
 			}
 		}
 	}

@@ -49,7 +49,7 @@ func findRevision(st state.State, n uint64) (*state.Revision, error) {
 	if rev, ok := st.RevisionByNumber(n); ok {
 		return rev, nil
 	}
-	e := &wire.Error{Code: CodeNotFound, Message: fmt.Sprintf("there is no revision %d", n)}
+	e := &wire.Error{Code: wire.CodeNotFound, Message: fmt.Sprintf("there is no revision %d", n)}
 	first, last := uint64(0), uint64(0)
 	for _, r := range st.Revisions.All() {
 		if first == 0 {
@@ -128,7 +128,7 @@ func (h *Handler) getSpecText(ctx context.Context, req *specTextInput) (*out[wir
 		part.Lines++
 	})
 	if only != "" && part.Lines == 0 {
-		return nil, &wire.Error{Code: CodeNotFound, Message: "this spec has no " + string(only)}
+		return nil, &wire.Error{Code: wire.CodeNotFound, Message: "this spec has no " + string(only)}
 	}
 	part.Text = text.String()
 	return respond(part)

@@ -10,7 +10,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -95,7 +94,7 @@ func TestNobodysSecretsAreRefused(t *testing.T) {
 	refused := func(what string, err error) {
 		t.Helper()
 		var e *wire.Error
-		if !errors.As(err, &e) || e.Code != api.CodeRefused || !strings.Contains(e.Message, "no key here opens") {
+		if !errors.As(err, &e) || e.Code != wire.CodeRefused || !strings.Contains(e.Message, "no key here opens") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -85,7 +85,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			if seen.begun {
 				panic(http.ErrAbortHandler) // a problem appended to a partial response would be read as part of it
 			}
-			problem.Write(seen, &wire.Error{Code: CodeBug, Message: fmt.Sprintf("this is a bug of novaplan: %v", v)},
+			problem.Write(seen, &wire.Error{Code: wire.CodeBug, Message: fmt.Sprintf("this is a bug of novaplan: %v", v)},
 				c.requestID)
 		}
 		h.Log.Debug("request", "method", r.Method, "path", r.URL.Path, "status", seen.status, "took", time.Since(begun),
@@ -179,12 +179,12 @@ func (h *Handler) noRouteError(r *http.Request, c *call) error {
 	}
 	if len(allowed) == 0 {
 		return &wire.Error{
-			Code: CodeNotFound, Message: "there is no " + r.Method + " " + r.URL.Path + "; see /openapi.json",
+			Code: wire.CodeNotFound, Message: "there is no " + r.Method + " " + r.URL.Path + "; see /openapi.json",
 		}
 	}
 	methods := strings.Join(allowed, ", ")
 	c.header.Set("Allow", methods)
-	return &wire.Error{Code: CodeWrongMethod, Message: r.URL.Path + " takes " + methods + ", not " + r.Method}
+	return &wire.Error{Code: wire.CodeWrongMethod, Message: r.URL.Path + " takes " + methods + ", not " + r.Method}
 }
 
 // admit authenticates the caller, then enforces the route's policy and the rate limit.
@@ -209,7 +209,7 @@ func (h *Handler) admit(r *http.Request, p policy, c *call) error {
 		return nil
 	}
 	if wait, ok := h.limits.Take(caller.Account()); !ok {
-		return problem.TryLater(CodeTooMany, wait, "too many requests of "+caller.String())
+		return problem.TryLater(wire.CodeTooMany, wait, "too many requests of "+caller.String())
 	}
 	return nil
 }
@@ -250,7 +250,7 @@ func (h *Handler) setFreshnessHeaders(c *call) {
 // catchingUpError is the response of a member that is catching up. Its record may still accept revoked credentials.
 func catchingUpError() error {
 	return &wire.Error{
-		Code: CodeUnavailable, Message: "this member was away, and doesn't know yet which credentials are valid",
+		Code: wire.CodeUnavailable, Message: "this member was away, and doesn't know yet which credentials are valid",
 		Detail: []string{
 			"Try again in a few seconds, ask another member, or leave out ?stale=true to reach the leader.",
 		},

@@ -115,7 +115,7 @@ func (h *Handler) logIn(ctx context.Context, req *in[wire.SessionRequest]) (*out
 	owner := c.caller
 	switch token, link := req.Body.Token, req.Body.Link; {
 	case token != "" && link != "":
-		return nil, &wire.Error{Code: CodeInvalid, Message: "send either a token or a link, not both"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "send either a token or a link, not both"}
 	case link != "":
 		return h.redeemLink(ctx, link, req.Body.For)
 	case token != "":
@@ -127,7 +127,7 @@ func (h *Handler) logIn(ctx context.Context, req *in[wire.SessionRequest]) (*out
 		return respond(describeSession(owner))
 	case !owner.Role.Includes(state.Viewer):
 		return nil, &wire.Error{
-			Code: CodeUnauthorized, Message: "the browser sent no client certificate",
+			Code: wire.CodeUnauthorized, Message: "the browser sent no client certificate",
 			Detail: []string{"Log in with a token, or with the link that novaplan web prints."},
 		}
 	}
@@ -219,7 +219,7 @@ func (h *Handler) revokeSession(ctx context.Context, req *idInput) (*out[struct{
 	s, ok := h.Planner.State().LiveSession(req.ID, time.Now())
 	if !ok {
 		return nil, &wire.Error{
-			Code: CodeNotFound, Message: "no session or unused link has this id",
+			Code: wire.CodeNotFound, Message: "no session or unused link has this id",
 			Detail: []string{"An opened link becomes a session with another id. `novaplan web list` shows them all."},
 		}
 	}
@@ -236,7 +236,7 @@ func (h *Handler) limitViewerLogins(owner auth.Caller) error {
 		return nil
 	}
 	if wait, ok := h.logins.Take(owner.Key()); !ok {
-		return problem.TryLater(CodeTooMany, wait, "too many logins of "+owner.String()+": try again in a minute")
+		return problem.TryLater(wire.CodeTooMany, wait, "too many logins of "+owner.String()+": try again in a minute")
 	}
 	return nil
 }
@@ -257,9 +257,9 @@ func (c *call) sessionNote(console state.ConsoleScope, message string) state.Not
 // loginError converts an error of package auth.
 func loginError(err error) error {
 	if errors.Is(err, auth.ErrTooMany) {
-		return errors.Join(&wire.Error{Code: CodeTooMany, Message: err.Error()}, err)
+		return errors.Join(&wire.Error{Code: wire.CodeTooMany, Message: err.Error()}, err)
 	}
-	return &wire.Error{Code: CodeUnauthorized, Message: err.Error()}
+	return &wire.Error{Code: wire.CodeUnauthorized, Message: err.Error()}
 }
 
 // refuseSession keeps a session from making a credential that would outlast it.
@@ -268,7 +268,7 @@ func refuseSession(c auth.Caller, credential, command string) error {
 		return nil
 	}
 	return &wire.Error{
-		Code: CodeForbidden, Message: "a browser's session can't make " + credential,
+		Code: wire.CodeForbidden, Message: "a browser's session can't make " + credential,
 		Detail: []string{"Use " + command + ", with a token or a client certificate."},
 	}
 }

@@ -50,7 +50,7 @@ func (h *Handler) setSettings(ctx context.Context, req *in[wire.SetSettings]) (*
 
 func isStale(err error) bool {
 	var e *wire.Error
-	return errors.As(err, &e) && e.Code == CodeStale
+	return errors.As(err, &e) && e.Code == wire.CodeStale
 }
 
 // replaceSettings proposes next on the condition that was is still in force. A nil was replaces the settings
@@ -60,12 +60,12 @@ func (h *Handler) replaceSettings(
 ) error {
 	settings := convert.ToSettings(next)
 	if err := drift.Check(settings.Drift); err != nil {
-		return &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		return &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}
 	}
 	if h.Identity.Command == "watch" &&
 		(next.AutoApply != now.AutoApply || next.CapCount != now.CapCount || next.CapPercent != now.CapPercent) {
 		return &wire.Error{
-			Code:    CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: "novaplan watch goes by its own flags for what it applies unasked, and how much",
 			Detail: []string{
 				"Start it again with -auto-apply, -max-changes or -max-percent. Of the settings, drift counts for it.",
@@ -81,7 +81,7 @@ func (h *Handler) replaceSettings(
 	var refused *state.Refusal
 	if errors.As(err, &refused) && refused.Code == state.Stale {
 		err = &wire.Error{
-			Code: CodeStale, Message: refused.Message,
+			Code: wire.CodeStale, Message: refused.Message,
 			Detail: []string{"Nothing was set. Look at them, and set what is still wanted."},
 		}
 	}

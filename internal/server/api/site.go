@@ -12,13 +12,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // Site is an optional interface of an Executor that shuts all guests down, starts them, and knows where servers run.
 type Site interface {
 	ShutDownSite(ctx context.Context, req planner.SiteShutdown) (planner.SiteResult, error)
 	StartSite(ctx context.Context, by string) (planner.SiteResult, error)
-	Servers(ctx context.Context) planner.Servers
+	Servers(ctx context.Context) plan.Servers
 }
 
 func (h *Handler) registerSiteRoutes() {
@@ -81,7 +82,7 @@ func listOneWayGuests(st state.State) (all []string) {
 	return all
 }
 
-func (h *Handler) locateServers(ctx context.Context) planner.Servers {
+func (h *Handler) locateServers(ctx context.Context) plan.Servers {
 	if site, ok := h.Executor.(Site); ok {
 		return site.Servers(ctx)
 	}
@@ -89,10 +90,10 @@ func (h *Handler) locateServers(ctx context.Context) planner.Servers {
 }
 
 // warnOfMajority names the hosts whose loss would cost the majority, whether they have guests or not.
-func warnOfMajority(st state.State, servers planner.Servers) (all []wire.Message) {
+func warnOfMajority(st state.State, servers plan.Servers) (all []wire.Message) {
 	for _, h := range st.Whole().Hosts {
 		if why := servers.DescribeLoss(servers.On(h.Address)); why != "" {
-			all = append(all, wire.Message{Code: planner.CodeMajority, Address: string(h.Address),
+			all = append(all, wire.Message{Code: plan.CodeMajority, Address: string(h.Address),
 				Summary: fmt.Sprintf("if %s died now, nothing could be fenced, repaired or applied: %s", h.Name, why)})
 		}
 	}

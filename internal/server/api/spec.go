@@ -43,7 +43,7 @@ func (h *Handler) resolveSpec(ctx context.Context, brought *wire.Spec, from wire
 	switch {
 	case brought != nil && from != (wire.From{}), from.Revision != 0 && from.Pending != "":
 		return nil, &wire.Error{
-			Code:    CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: "a request is about one spec: one that it brings, a revision, or a pending plan",
 		}
 	case from.Revision != 0:

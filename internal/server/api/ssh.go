@@ -32,7 +32,7 @@ func (h *Handler) describeSSHAccess(context.Context, *struct{}) (*out[wire.SSHAc
 	}
 	key, err := admitter.SSHPublicKey()
 	if err != nil {
-		return nil, &wire.Error{Code: CodeRefused, Message: err.Error()}
+		return nil, &wire.Error{Code: wire.CodeRefused, Message: err.Error()}
 	}
 	access := wire.SSHAccess{PublicKey: key, URIs: []string{}}
 	hosts := h.Planner.State().Whole().Hosts
@@ -50,12 +50,12 @@ var knownHost = lazy.Regexp(`^([a-z0-9_.:%-]+|\[[a-z0-9_.:%-]+\]:[0-9]{1,5})$`)
 func (h *Handler) trustHost(ctx context.Context, req *in[wire.HostKeys]) (*out[struct{}], error) {
 	trusted := &state.HostKeys{Host: strings.ToLower(req.Body.Host)}
 	if !knownHost().MatchString(trusted.Host) {
-		return nil, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("%q is not one host", req.Body.Host)}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf("%q is not one host", req.Body.Host)}
 	}
 	for _, text := range req.Body.Keys {
 		key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(text))
 		if err != nil {
-			return nil, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("%.40q is no public SSH key", text)}
+			return nil, &wire.Error{Code: wire.CodeInvalid, Message: fmt.Sprintf("%.40q is no public SSH key", text)}
 		}
 		trusted.Keys = append(trusted.Keys, strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key))))
 	}

@@ -57,7 +57,7 @@ func (h *Handler) redactError(ctx context.Context, err error) error {
 	if err == nil || !scopeOf(ctx).Confined {
 		return err
 	}
-	if e := AsError(err); e.Code == CodeFailed || e.Code == CodeRefused || e.Code == CodeOverQuota {
+	if e := AsError(err); e.Code == wire.CodeFailed || e.Code == wire.CodeRefused || e.Code == wire.CodeOverQuota {
 		return scopeOf(ctx).RedactError(h.Planner.State(), e)
 	}
 	return err

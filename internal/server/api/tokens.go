@@ -52,7 +52,7 @@ type tokenInput struct {
 func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key string) (*out[wire.NewToken], error) {
 	if req.Never && req.Seconds > 0 {
 		return nil, &wire.Error{
-			Code: CodeInvalid, Message: "a token ends after some seconds or never: send one of both",
+			Code: wire.CodeInvalid, Message: "a token ends after some seconds or never: send one of both",
 		}
 	}
 	if err := h.checkTokenStack(req); err != nil {
@@ -77,7 +77,7 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 	}
 	if before.Name != command.Name || before.Role != command.Role || before.Tenant != command.Tenant {
 		return nil, &wire.Error{
-			Code: CodeRefused, Message: "with this key another token was made, " + before.ID + " for " +
+			Code: wire.CodeRefused, Message: "with this key another token was made, " + before.ID + " for " +
 				string(before.Role) + " " + before.Name,
 		}
 	}
@@ -91,12 +91,12 @@ func (h *Handler) checkTokenStack(req wire.TokenRequest) error {
 		return nil
 	case h.Planner.State().Whole().Stack, spec.DefaultStack:
 		return &wire.Error{
-			Code: CodeInvalid, Message: "a token can't be limited to stack " + req.Stack + ", which has the hosts",
+			Code: wire.CodeInvalid, Message: "a token can't be limited to stack " + req.Stack + ", which has the hosts",
 			Detail: []string{"Whoever applies it moves everybody's guests. Leave the stack out, or name another."},
 		}
 	}
 	if err := state.CheckTenantRole(req.Stack, state.Role(req.Role)); err != nil {
-		return &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		return &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (h *Handler) issueToken(ctx context.Context, command *state.CreateToken) (*
 	}
 	token, ok := h.Record.State().Tokens.Get(command.ID)
 	if !ok {
-		return nil, &wire.Error{Code: CodeFailed, Message: "the token was made and revoked at once"}
+		return nil, &wire.Error{Code: wire.CodeFailed, Message: "the token was made and revoked at once"}
 	}
 	return respond(wire.NewToken{Token: h.fromToken(token), Secret: text})
 }

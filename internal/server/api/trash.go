@@ -78,7 +78,7 @@ func (h *Handler) purgeTrash(ctx context.Context, req *in[wire.PurgeRequest]) (*
 	c, before := callOf(ctx), h.Planner.State().Trash
 	for _, id := range req.Body.Trash {
 		if trash, ok := before.Get(id); c.scope.Confined && !(ok && c.scope.Owns(trash.Instance)) {
-			return nil, &wire.Error{Code: CodeNotFound, Message: id + " is not in the trash"}
+			return nil, &wire.Error{Code: wire.CodeNotFound, Message: id + " is not in the trash"}
 		}
 	}
 	done, err := port.EmptyTrash(context.WithoutCancel(ctx), planner.PurgeRequest{

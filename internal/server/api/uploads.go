@@ -57,7 +57,7 @@ type pieceInput struct {
 func (h *Handler) requireUploads() (Uploads, error) {
 	keeper, ok := h.Planner.(UploadKeeper)
 	if !ok {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "this controller runs inside a command: it takes no uploads"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "this controller runs inside a command: it takes no uploads"}
 	}
 	return keeper.Uploads(), nil
 }

@@ -97,7 +97,7 @@ func (h *Handler) getUsageHistory(ctx context.Context, req *usageHistoryInput) (
 	case !exists || !scopeOf(ctx).Sees(address):
 		return nil, scope.NotFound(address)
 	case !seesUsage(scopeOf(ctx), address):
-		return nil, &wire.Error{Code: CodeForbidden, Message: "a host's usage needs a credential for the whole fleet"}
+		return nil, &wire.Error{Code: wire.CodeForbidden, Message: "a host's usage needs a credential for the whole fleet"}
 	case h.UsageHistory == nil:
 		return respond(&wire.UsageHistory{Points: []wire.Usage{}})
 	}

@@ -128,7 +128,7 @@ func parseChange(ctx context.Context, req *wire.WhatIfRequest) (whatif.Change, e
 		return whatif.Change{}, err
 	case address.Kind() == "host" && scopeOf(ctx).Confined:
 		return whatif.Change{}, &wire.Error{
-			Code: CodeForbidden, Message: "trying another mode of a host needs a credential for the whole fleet",
+			Code: wire.CodeForbidden, Message: "trying another mode of a host needs a credential for the whole fleet",
 		}
 	case address != "" && !scopeOf(ctx).Widest().Owns(address):
 		return whatif.Change{}, scope.NotFound(address)
@@ -142,7 +142,7 @@ func parseChange(ctx context.Context, req *wire.WhatIfRequest) (whatif.Change, e
 		return whatif.Change{Address: address, Count: *req.Count}, nil
 	}
 	return whatif.Change{}, &wire.Error{
-		Code:    CodeInvalid,
+		Code:    wire.CodeInvalid,
 		Message: "give either a host with a mode, or a whole instance block with a count, or an instance with a state",
 		Detail:  []string{`{"address": "host.kvm1", "mode": "drain"} or {"address": "instance.web", "count": 5}`},
 	}
@@ -181,10 +181,10 @@ func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial Fo
 	switch {
 	case errors.Is(err, whatif.ErrNotFound):
 		return trial, &wire.Error{
-			Code: CodeNotFound, Message: err.Error(), Detail: []string{"`novaplan status -json` lists the addresses."},
+			Code: wire.CodeNotFound, Message: err.Error(), Detail: []string{"`novaplan status -json` lists the addresses."},
 		}
 	case err != nil:
-		return trial, &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		return trial, &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}
 	case trial.Obstacle != "":
 		trial.Outcome.Notef("The files in the server's spec_dir couldn't be used: %s.", trial.Obstacle)
 	}

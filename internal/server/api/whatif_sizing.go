@@ -28,7 +28,7 @@ func (h *Handler) findStackOf(ctx context.Context, text string) (_ spec.Address,
 	case address.Kind() != "instance", !scopeOf(ctx).Widest().Owns(address), st.Desired == nil:
 		return "", nil, nil, scope.NotFound(address)
 	case st.OwnedByAPI(address.Tenant()):
-		return "", nil, nil, &wire.Error{Code: CodeRefused, Message: "API clients own this stack, so it has no files",
+		return "", nil, nil, &wire.Error{Code: wire.CodeRefused, Message: "API clients own this stack, so it has no files",
 			Detail: []string{"Create and resize its guests with such a client, or give it a folder with " +
 				advise.Command("export %s", address.Tenant()) + "."}}
 	case address.Tenant() == "":
@@ -78,9 +78,9 @@ func (h *Handler) trySize(ctx context.Context, req *wire.WhatIfRequest) (whatif.
 		trial.Outcome, err = whatif.EstimateSize(own, shared, address, size)
 	}
 	if errors.Is(err, whatif.ErrNotFound) {
-		err = &wire.Error{Code: CodeNotFound, Message: err.Error()}
+		err = &wire.Error{Code: wire.CodeNotFound, Message: err.Error()}
 	} else if err != nil {
-		err = &wire.Error{Code: CodeInvalid, Message: err.Error()}
+		err = &wire.Error{Code: wire.CodeInvalid, Message: err.Error()}
 	}
 	return whatif.Change{Address: address}, trial, err
 }

@@ -45,10 +45,10 @@ func TestWhatIfFromTheRecord(t *testing.T) {
 	h.ports.RequestMemory = 64 << 20
 	h.server = h.serve(h.ports)
 	for body, want := range map[string]string{
-		`"host.kvm9","mode":"drain"`: api.CodeNotFound, `"host.kvm1","mode":"fenced"`: api.CodeInvalid,
-		`"host.kvm1","count":2`: api.CodeInvalid, `"instance.vm[0]","count":2`: api.CodeInvalid,
-		`"instance.vm"`: api.CodeInvalid, `"instance.vm","count":-1`: api.CodeInvalid,
-		`"instance.vm","count":100001`: api.CodeInvalid, `"instance.vm","count":100000`: wire.CodeTooLarge,
+		`"host.kvm9","mode":"drain"`: wire.CodeNotFound, `"host.kvm1","mode":"fenced"`: wire.CodeInvalid,
+		`"host.kvm1","count":2`: wire.CodeInvalid, `"instance.vm[0]","count":2`: wire.CodeInvalid,
+		`"instance.vm"`: wire.CodeInvalid, `"instance.vm","count":-1`: wire.CodeInvalid,
+		`"instance.vm","count":100001`: wire.CodeInvalid, `"instance.vm","count":100000`: wire.CodeTooLarge,
 	} {
 		_, text := h.raw(state.Viewer, "POST", "/v1/whatif", `{"address":`+body+"}", nil)
 		if !strings.Contains(text, `"code":"`+want) {

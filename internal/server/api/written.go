@@ -72,12 +72,12 @@ func (in routeInput) receiveUpload(r *http.Request, c *call) error {
 func (h *Handler) resolveWritten(ctx context.Context, req *wire.PlanRequest) (*Evaluated, error) {
 	if req.Spec != nil || req.From != (wire.From{}) || req.Folder {
 		return nil, &wire.Error{
-			Code:    CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: "a request is about one spec: files, blocks and variables exclude spec, from and folder",
 		}
 	}
 	if h.EvaluateUpload == nil {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "this controller runs inside a command: it takes no files"}
+		return nil, &wire.Error{Code: wire.CodeInvalid, Message: "this controller runs inside a command: it takes no files"}
 	}
 	files, err := upload.Files(&req.Written)
 	if err != nil {
@@ -130,7 +130,7 @@ func (h *Handler) evaluateWithinBudget(ctx context.Context, u Upload) (*Evaluate
 
 // diagnosticsError refuses a spec with mistakes.
 func diagnosticsError(diagnostics []wire.Diagnostic) error {
-	e := &wire.Error{Code: CodeInvalid, Message: "the spec has mistakes"}
+	e := &wire.Error{Code: wire.CodeInvalid, Message: "the spec has mistakes"}
 	for _, d := range diagnostics {
 		e.Detail = append(e.Detail, d.String())
 	}
@@ -181,7 +181,7 @@ func (h *Handler) resolveApplySpec(ctx context.Context, req *wire.ApplyRequest) 
 	known := len(plan.Errors)
 	if e.Check(plan); len(plan.Errors) > known {
 		m := plan.Errors[known]
-		return nil, &wire.Error{Code: CodeRefused, Message: "nothing was changed: " + m.Summary, Detail: m.Detail}
+		return nil, &wire.Error{Code: wire.CodeRefused, Message: "nothing was changed: " + m.Summary, Detail: m.Detail}
 	}
 	return e.Spec, nil
 }

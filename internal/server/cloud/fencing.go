@@ -18,7 +18,7 @@ import (
 type Fencer interface {
 	api.Fencer
 	// Evacuate plans and approves an evacuation.
-	Evacuate(ctx context.Context, e planner.Evacuation, by string) (*plan.Plan, error)
+	Evacuate(ctx context.Context, e plan.Evacuation, by string) (*plan.Plan, error)
 }
 
 // RequireFleetAdmin refuses a caller who may not cut a host's power. what completes "to ...".
@@ -72,7 +72,7 @@ func (v *View) Evacuate(ctx context.Context, s *Server, host string) error {
 	if err := v.RequireFleetAdmin("evacuate a server"); err != nil {
 		return err
 	}
-	e := planner.Evacuation{Of: []spec.Address{s.Address}}
+	e := plan.Evacuation{Of: []spec.Address{s.Address}}
 	if host != "" {
 		to, err := v.HostNamed(host)
 		if err != nil {
@@ -97,7 +97,7 @@ func (v *View) Evacuate(ctx context.Context, s *Server, host string) error {
 	})
 }
 
-func (v *View) evacuate(ctx context.Context, s *Server, e planner.Evacuation) error {
+func (v *View) evacuate(ctx context.Context, s *Server, e plan.Evacuation) error {
 	if e.To == s.Host.Address {
 		return Errorf(Invalid, "The target host can't be the same one.")
 	}
@@ -114,7 +114,7 @@ func (v *View) evacuate(ctx context.Context, s *Server, e planner.Evacuation) er
 }
 
 // fenceFor fences a server's host by its devices, if it is silent and the server would then come back.
-func (v *View) fenceFor(ctx context.Context, s *Server, e planner.Evacuation) error {
+func (v *View) fenceFor(ctx context.Context, s *Server, e plan.Evacuation) error {
 	h := s.Host
 	inUse := func(why string) error {
 		return Errorf(Invalid, "Compute service of %s is still in use. %s", h.Name, why)

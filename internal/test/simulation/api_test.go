@@ -53,7 +53,7 @@ func (s apiBackend) activeController() (*reconcile.Controller, error) {
 	if c, _ := s.controller(); c != nil {
 		return c, nil
 	}
-	return nil, &wire.Error{Code: api.CodeNoLeader, Message: "this member doesn't lead"}
+	return nil, &wire.Error{Code: wire.CodeNoLeader, Message: "this member doesn't lead"}
 }
 
 func (s apiBackend) State() state.State { return s.node.State() }

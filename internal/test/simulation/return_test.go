@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
@@ -108,7 +107,7 @@ func chooseReturnRemedy(p *plan.Plan, a spec.Address, waiting []*state.Trash) (c
 	case filter == "volume" && advised == plan.RemedyFresh:
 		return "-fresh", "it boots from a volume, and has one on another host"
 	case slices.ContainsFunc(waiting, func(other *state.Trash) bool {
-		return hasMessage(p.Warnings, planner.CodeMakeRoom, other.Instance) // One warning stands for all.
+		return hasMessage(p.Warnings, plan.CodeMakeRoom, other.Instance) // One warning stands for all.
 	}):
 		return "-make-room", "its host has no room for its return"
 	case slices.Contains(roomFilters, filter):

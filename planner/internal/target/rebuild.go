@@ -8,8 +8,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Rebuild returns base with the image and config drive data of the asked instances taken from proposed; see
-// planner.RebuildSpec.
+// Rebuild returns base with the image and the config drive data of the asked instances taken from proposed. Locks and
+// prevent_destroy in proposed apply too; its other edits are left for the next plan. An asked instance that proposed
+// lacks is left out, which blocks the plan.
 func Rebuild(base, proposed *spec.Spec, asks []plan.Ask) *spec.Spec {
 	s := *base
 	s.Instances = nil

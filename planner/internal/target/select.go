@@ -8,7 +8,10 @@ import (
 	"github.com/novaplan/novaplan/spec/specdiff"
 )
 
-// Select returns base with the selected blocks and their dependencies taken from proposed; see planner.TargetSpec.
+// Select returns base with only the targeted addresses taken from proposed, together with the blocks that they refer
+// to and base lacks. A block that needs an excluded one is excluded too, and the rest of base keeps the blocks that it
+// refers to. A renamed block can be selected by either address. The result is in the order of proposed, followed by
+// the blocks that only base has.
 func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spec {
 	s := *base
 	if s.Fleet == "" {

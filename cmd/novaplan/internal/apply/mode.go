@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -107,7 +106,7 @@ func (a *applier) involveOthers(ctx context.Context) error {
 
 // findOtherWork returns the first address on which a plan does anything but a drain, or "".
 func (a *applier) findOtherWork(p *wire.Plan) string {
-	forDrain := []string{plan.ReasonHostDrain, planner.ReasonMakeRoom, plan.ReasonHop}
+	forDrain := []string{plan.ReasonHostDrain, plan.ReasonMakeRoom, plan.ReasonHop}
 	for i := range p.Changes {
 		ch := &p.Changes[i]
 		isWork := ch.Action != string(plan.ActContinue) && !ch.IsBlockEdit()

@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
@@ -145,7 +144,7 @@ func checkEditOnly(plan *wire.Plan, command string) error {
 	for i := range plan.Changes {
 		if verb := harmOf(&plan.Changes[i]); verb != "" {
 			refusal := &wire.Error{
-				Code:    api.CodeRefused,
+				Code:    wire.CodeRefused,
 				Message: fmt.Sprintf("%s would also %s %s", command, verb, plan.Changes[i].Address),
 				Detail: []string{"The files here differ from the applied spec in more than this edit. " +
 					"Bring them up to date, or apply them first: " +

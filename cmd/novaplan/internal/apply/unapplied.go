@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
@@ -76,7 +75,7 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 		}
 		if reason := findObjection(planned, address); reason != "" {
 			return &wire.Error{
-				Code:    api.CodeRefused,
+				Code:    wire.CodeRefused,
 				Message: "the files here forbid it, though they were not applied yet: " + reason,
 				Detail: []string{
 					"`novaplan apply` first, or take the change back. -as-applied goes by the spec that was " +
@@ -114,7 +113,7 @@ func goOnWithoutFiles(c *cli.Context, opts *Options, cause error) error {
 		return ask.Action == string(plan.AskRestore) || ask.Action == string(plan.AskRevert)
 	}) {
 		return &wire.Error{
-			Code:    api.CodeRefused,
+			Code:    wire.CodeRefused,
 			Message: "the files here can't be read, so it is unknown whether they protect these disks: " + cause.Error(),
 			Detail: []string{
 				"Nothing was changed. Mend that, or add -as-applied to go by the spec that was applied last.",

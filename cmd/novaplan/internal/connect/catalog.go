@@ -32,7 +32,7 @@ func ServerCatalog(c *cli.Context, dir string) specdir.CatalogFunc {
 func SimulationCatalog(dir string) specdir.CatalogFunc {
 	return func(context.Context) (*spec.Spec, error) {
 		return localCatalog(dir, &wire.Error{
-			Code: api.CodeInvalid, Message: "-simulate needs hosts, and this stack uses those of another one",
+			Code: wire.CodeInvalid, Message: "-simulate needs hosts, and this stack uses those of another one",
 			Detail: []string{`novaplan plan changes nothing. To try more, use a server with mode = "sim".`},
 		})
 	}
@@ -50,7 +50,7 @@ func localCatalog(dir string, refusal error) (*spec.Spec, error) {
 
 func noServerError() error {
 	return &wire.Error{
-		Code: api.CodeInvalid, Message: "this stack has no hosts of its own, so it needs the fleet's server",
+		Code: wire.CodeInvalid, Message: "this stack has no hosts of its own, so it needs the fleet's server",
 		Detail: append([]string{
 			"Name it with -addr or " + EnvAddr + ", or as servers in the novaplan block. " +
 				"`novaplan validate` works without.",
@@ -71,7 +71,7 @@ func fetchCatalog(ctx context.Context, server *Target) (*spec.Spec, error) {
 	}
 	if catalog.Spec == nil {
 		return &spec.Spec{Stack: spec.DefaultStack}, &wire.Error{
-			Code:    api.CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: fmt.Sprintf("this stack has no hosts of its own, and fleet %s has none yet", s.Peer.Fleet),
 			Detail:  []string{"Apply the folder that has the hosts first."},
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 // access is the purpose for which a record is opened.
@@ -26,7 +25,7 @@ const (
 
 // explainOpenError adds advice to an error from opening a record.
 func explainOpenError(err error, loc Location, intent access) error {
-	e := &wire.Error{Code: api.CodeFailed, Message: err.Error()}
+	e := &wire.Error{Code: wire.CodeFailed, Message: err.Error()}
 	record, me := loc.RecordDir(), cli.UserName()
 	var locked *cluster.LockedError
 	switch {

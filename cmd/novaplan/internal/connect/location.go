@@ -12,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/backend"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -118,7 +117,7 @@ func (l Location) checkExists(ctx context.Context) error {
 		dir = "this folder"
 	}
 	return &wire.Error{
-		Code: api.CodeNotFound, Message: "nothing was ever applied from " + dir,
+		Code: wire.CodeNotFound, Message: "nothing was ever applied from " + dir,
 		Detail: append([]string{"Name the folder of a spec, or a server with -addr."}, AdviseOnLogins()...),
 	}
 }

@@ -70,7 +70,7 @@ func openRemote(ctx context.Context, server *Target) (*Session, error) {
 	if l := server.Login; l != nil && l.Cluster != "" && id.Cluster != "" && id.Cluster != l.Cluster {
 		c.Close()
 		return nil, &wire.Error{
-			Code:    api.CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: fmt.Sprintf("%s is of another cluster than the login %s", c.Address(), l.Name),
 			Detail: []string{fmt.Sprintf("If you mean this one, log in to it again. Otherwise name another server "+
 				"of the login with -addr: it has %s.", strings.Join(l.Servers(), ", "))},
@@ -93,7 +93,7 @@ func (s *Session) unlessBelowFloor(ctx context.Context) (*Session, error) {
 	}
 	defer s.Close()
 	if s.Peer.Command != "server" {
-		return nil, &wire.Error{Code: api.CodeOldMember, Message: fmt.Sprintf(
+		return nil, &wire.Error{Code: wire.CodeOldMember, Message: fmt.Sprintf(
 			"novaplan %s of the older version %s has this record open: end it, and try again", s.Peer.Command, s.Peer.Version)}
 	}
 	list, _ := s.Members(ctx) // A tenant gets none.
@@ -113,7 +113,7 @@ func (t *Target) Explain(err error) error {
 		return err
 	}
 	e = &wire.Error{
-		Code: api.CodeFailed, Message: "no server answers at " + strings.Join(t.Addresses, ", "),
+		Code: wire.CodeFailed, Message: "no server answers at " + strings.Join(t.Addresses, ", "),
 		Detail: []string{err.Error(), "These are servers of the login " + t.Login.Name + "."},
 	}
 	switch {
@@ -134,7 +134,7 @@ func ExplainDialError(err error, server *client.Remote) error {
 		return err
 	}
 	e = &wire.Error{
-		Code: api.CodeFailed, Message: "no server answers at " + strings.Join(server.Addresses, ", "),
+		Code: wire.CodeFailed, Message: "no server answers at " + strings.Join(server.Addresses, ", "),
 		Detail: []string{
 			err.Error(), fmt.Sprintf("Check -addr or %s, and %s when its certificate is signed by a CA of your own.",
 				EnvAddr, EnvCACert),
@@ -169,7 +169,7 @@ func firstWithoutPort(addresses []string) string {
 // IsNoLeader reports whether err means that the cluster has no leader. Stale reads still work then.
 func IsNoLeader(err error) bool {
 	var e *wire.Error
-	return errors.As(err, &e) && e.Code == api.CodeNoLeader
+	return errors.As(err, &e) && e.Code == wire.CodeNoLeader
 }
 
 // RetryStale repeats a read as a stale read, with a warning, if it failed because the cluster has no leader. Otherwise,
@@ -206,7 +206,7 @@ func (l Location) openServer(ctx context.Context) (*Session, error) {
 	if l.Dir != "" && !l.hostless && s.Peer.Mode != string(l.Mode()) && l.Fleet != "" {
 		_ = s.Close()
 		return nil, &wire.Error{
-			Code:    api.CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: fmt.Sprintf("the server is for %s hosts, this spec is for %s ones", s.Peer.Mode, l.Mode()),
 			Detail:  []string{"-simulate works on simulated hosts here, without the server."},
 		}
@@ -247,7 +247,7 @@ func WithServer(ctx context.Context, c *cli.Context, do func(*Session) error) er
 func withTarget(ctx context.Context, server *Target, do func(*Session) error) error {
 	if server == nil {
 		return &wire.Error{
-			Code: api.CodeInvalid, Message: "which server?",
+			Code: wire.CodeInvalid, Message: "which server?",
 			Detail: append([]string{
 				"Name it with -addr or " + EnvAddr +
 					": https://HOST:PORT, or on its own machine the path of its socket.",

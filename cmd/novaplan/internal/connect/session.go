@@ -11,7 +11,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
@@ -124,7 +123,7 @@ func busyError(id wire.Identity) error {
 		advice = "Wait until it has done what was approved on its page. It need not end."
 	}
 	return &wire.Error{
-		Code:    api.CodeBusy,
+		Code:    wire.CodeBusy,
 		Message: fmt.Sprintf("another command is running here: novaplan %s (pid %d)", id.Command, id.PID),
 		Detail:  []string{advice + " Meanwhile novaplan plan, status, explain and console work."},
 	}
@@ -136,7 +135,7 @@ func (s *Session) CheckFleet(fleet string) error {
 		return nil
 	}
 	return &wire.Error{
-		Code:    api.CodeInvalid,
+		Code:    wire.CodeInvalid,
 		Message: fmt.Sprintf("this spec is of fleet %q, the record here is of fleet %q", fleet, s.Peer.Fleet),
 		Detail: []string{
 			"Is this the right branch, the right folder? A fleet can't be renamed: its name is stored on every host.",

@@ -25,7 +25,7 @@ func (l Location) SelectStack(ctx context.Context, s *Session) error {
 	}
 	if own := s.Peer.Stack; own != "" && chosen.Name != own {
 		return &wire.Error{
-			Code: api.CodeInvalid, Message: fmt.Sprintf(
+			Code: wire.CodeInvalid, Message: fmt.Sprintf(
 				"your token or certificate is of stack %s, and this is about stack %s", own, chosen.Name),
 		}
 	}
@@ -51,7 +51,7 @@ func (l Location) chooseStack(ctx context.Context, s *Session) (specdir.Stack, e
 	switch {
 	case l.stack.Name != "" && named != "" && named != l.stack.Name:
 		return l.stack, &wire.Error{
-			Code: api.CodeInvalid, Message: fmt.Sprintf("this spec is of stack %s, not of %s", l.stack.Name, named),
+			Code: wire.CodeInvalid, Message: fmt.Sprintf("this spec is of stack %s, not of %s", l.stack.Name, named),
 			Detail: []string{"Run this in the folder of " + named + "."},
 		}
 	case l.stack.Name != "":
@@ -70,7 +70,7 @@ func (l Location) chooseStack(ctx context.Context, s *Session) (specdir.Stack, e
 		}
 		if s.Peer.Stack == "" && l.cli.Getenv(EnvStack) == "" {
 			return found, &wire.Error{
-				Code: api.CodeInvalid, Message: "mistakes in this folder hide which stack it is",
+				Code: wire.CodeInvalid, Message: "mistakes in this folder hide which stack it is",
 				Detail: []string{"`novaplan validate` shows them. Until they are mended, name it with -stack."},
 			}
 		}
@@ -118,7 +118,7 @@ func (l Location) checkStackExists(ctx context.Context, s *Session, name string)
 		}
 	}
 	return &wire.Error{
-		Code: api.CodeNotFound, Message: fmt.Sprintf("fleet %s has no stack %s", s.Peer.Fleet, name),
+		Code: wire.CodeNotFound, Message: fmt.Sprintf("fleet %s has no stack %s", s.Peer.Fleet, name),
 		Detail: []string{"`novaplan stacks list` lists those that it has."},
 	}
 }
@@ -145,7 +145,7 @@ func (l Location) checkLocalStack() error {
 		return nil
 	}
 	return &wire.Error{
-		Code: api.CodeInvalid, Message: "stack " + l.cli.NamedStack() + " can only be reached through a server",
+		Code: wire.CodeInvalid, Message: "stack " + l.cli.NamedStack() + " can only be reached through a server",
 		Detail: []string{"Name it with -addr or " + EnvAddr + ", and leave out -simulate."},
 	}
 }

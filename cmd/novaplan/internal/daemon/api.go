@@ -35,7 +35,7 @@ type apiBackend struct {
 
 // unavailable returns an error that asks the client to retry, because another member may answer shortly.
 func unavailable(err error) error {
-	return &wire.Error{Code: api.CodeNoLeader, Message: err.Error()}
+	return &wire.Error{Code: wire.CodeNoLeader, Message: err.Error()}
 }
 
 // callOnce runs call on the active controller. If the call fails because leadership changed, the error is a retryable

@@ -18,7 +18,7 @@ func (b *apiBackend) Unfence(ctx context.Context, req planner.FenceRequest) erro
 }
 
 // Evacuate plans and approves an evacuation.
-func (b *apiBackend) Evacuate(ctx context.Context, e planner.Evacuation, by string) (p *plan.Plan, err error) {
+func (b *apiBackend) Evacuate(ctx context.Context, e plan.Evacuation, by string) (p *plan.Plan, err error) {
 	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
 		p, err = c.Evacuate(ctx, e, by)
 		return err

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 func emptyController() *activeController {
@@ -76,7 +75,7 @@ func TestCallsEndWithoutAController(t *testing.T) {
 				var on []*activeController
 				err := call(t.Context(), w, untilLost(nil, &on))
 				var why *wire.Error
-				if !errors.As(err, &why) || why.Code != api.CodeNoLeader ||
+				if !errors.As(err, &why) || why.Code != wire.CodeNoLeader ||
 					why.Message != errLeadershipChanged.Error() {
 					t.Errorf("error %v, want one that says %q", err, errLeadershipChanged)
 				}

@@ -8,9 +8,9 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/notify"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -45,7 +45,7 @@ func (s *server) outlook() *attention.Outlook {
 		return nil
 	}
 	return s.outlooks.Get(s.versions.Of(st), func() *attention.Outlook {
-		var servers planner.Servers
+		var servers plan.Servers
 		if st.Whole().Fencing.Enabled {
 			servers = s.Servers(context.Background())
 		}

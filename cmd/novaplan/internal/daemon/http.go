@@ -168,7 +168,7 @@ func (s *server) rootHandler(w *httpServers) http.Handler {
 // writeNotBootstrapped answers a request that arrives before the members have found each other.
 func writeNotBootstrapped(w http.ResponseWriter, expect int) {
 	p := wire.ProblemOf(&wire.Error{
-		Code: api.CodeNoLeader, Message: "the cluster hasn't begun: this server waits for the others",
+		Code: wire.CodeNoLeader, Message: "the cluster hasn't begun: this server waits for the others",
 		Detail: []string{fmt.Sprintf("It begins with %d members; its log says whom it can't reach.", expect)},
 	}, http.StatusServiceUnavailable, "")
 	w.Header().Set("Content-Type", p.ContentType(""))

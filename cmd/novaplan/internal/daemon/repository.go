@@ -130,7 +130,7 @@ func (h pushHook) Serve(w http.ResponseWriter, r *http.Request, x *api.Exchange)
 	repo := h.s.fleet.inForce().Repository
 	if repo == nil || repo.HookSecret == nil {
 		return &wire.Error{
-			Code:    api.CodeNotFound,
+			Code:    wire.CodeNotFound,
 			Message: "there is no push hook: the repository block needs a hook_secret_file",
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/loop"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -30,7 +29,7 @@ type sealer struct {
 func (s *sealer) Seal(plain string) (spec.Secret, error) {
 	key, err := s.loadKey()
 	if errors.Is(err, seal.ErrNoKey) {
-		err = &wire.Error{Code: api.CodeNoKey, Message: err.Error()}
+		err = &wire.Error{Code: wire.CodeNoKey, Message: err.Error()}
 	}
 	if err != nil {
 		return spec.Secret{}, err

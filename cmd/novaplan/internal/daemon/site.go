@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/machine"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
 const (
@@ -34,7 +35,7 @@ func (s *server) answerMember(ctx context.Context, question []byte) []byte {
 }
 
 // Servers implements reconcile.Cluster. A member that doesn't answer now counts as unhealthy.
-func (s *server) Servers(ctx context.Context) (all planner.Servers) {
+func (s *server) Servers(ctx context.Context) (all plan.Servers) {
 	ctx, cancel := context.WithTimeout(ctx, machineWait)
 	defer cancel()
 	members, _ := s.node.Members(ctx) // It fails only if the node is down, and then so does every decision.
@@ -48,7 +49,7 @@ func (s *server) Servers(ctx context.Context) (all planner.Servers) {
 			answer = s.answerMember(ctx, []byte(machineQuestion))
 		}
 		var m machine.Machine
-		found := planner.Server{
+		found := plan.Server{
 			Name: member.ID, Leads: member.Leader, Healthy: json.Unmarshal(answer, &m) == nil && member.Healthy,
 		}
 		address, _, err := net.SplitHostPort(member.Address)
@@ -86,7 +87,7 @@ func (s *server) WasLeaderless() bool {
 }
 
 // Servers returns the voters and where they run.
-func (b *apiBackend) Servers(ctx context.Context) planner.Servers {
+func (b *apiBackend) Servers(ctx context.Context) plan.Servers {
 	if active, _ := b.controllers.peek(); active != nil {
 		return active.Servers(ctx)
 	}

@@ -22,7 +22,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -196,12 +195,12 @@ func checkFleet(conf *config.Config, s *spec.Spec) error {
 	switch {
 	case s.Fleet != conf.Fleet:
 		return &wire.Error{
-			Code:    api.CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, conf.Fleet),
 		}
 	case len(s.Hosts) > 0 && mode != conf.Mode:
 		return &wire.Error{
-			Code:    api.CodeInvalid,
+			Code:    wire.CodeInvalid,
 			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", mode, conf.Mode),
 		}
 	}

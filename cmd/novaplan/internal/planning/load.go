@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -145,7 +144,7 @@ func withoutSpec(ctx context.Context, c *cli.Context, dir string, opts *Source, 
 // HostStackOnlyError is the error for a command about hosts that a tenant has run.
 func HostStackOnlyError(command, tenant string) error {
 	e := &wire.Error{
-		Code: api.CodeInvalid, Message: fmt.Sprintf("%s is about the hosts, and stack %s has none", command, tenant),
+		Code: wire.CodeInvalid, Message: fmt.Sprintf("%s is about the hosts, and stack %s has none", command, tenant),
 		Detail: []string{"Run it in the folder that has the hosts."},
 	}
 	if command == "takeover" {

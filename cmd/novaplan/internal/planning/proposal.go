@@ -150,7 +150,7 @@ func (p *Proposal) seal(ctx context.Context, purpose secrets.Purpose) error {
 	var err error
 	if p.Session.Remote {
 		err = p.Session.SealOnServer(ctx, p.Spec)
-		if err != nil && api.AsError(err).Code == api.CodeNoKey && (p.Spec.HasLogins() || p.Spec.HasPasswords()) {
+		if err != nil && api.AsError(err).Code == wire.CodeNoKey && (p.Spec.HasLogins() || p.Spec.HasPasswords()) {
 			p.inlineLogins()
 			p.inlinePasswords()
 			err = p.Session.SealOnServer(ctx, p.Spec)

@@ -14,13 +14,12 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 // noServerError is the error for applying a server's plan without naming a server.
 func (f *planFile) noServerError(path string) error {
 	return &wire.Error{
-		Code: api.CodeInvalid,
+		Code: wire.CodeInvalid,
 		Message: fmt.Sprintf("%s was made with the server of fleet %q (cluster %s), and none is named here",
 			path, f.Fleet, f.Cluster),
 		Detail: []string{
@@ -66,7 +65,7 @@ func (f *planFile) findDir(ctx context.Context, path string) (string, error) {
 		where = "machine " + f.Machine
 	}
 	return "", &wire.Error{
-		Code: api.CodeInvalid, Message: fmt.Sprintf("%s was made for the spec in %s, which can't be reached: %v",
+		Code: wire.CodeInvalid, Message: fmt.Sprintf("%s was made for the spec in %s, which can't be reached: %v",
 			path, f.Dir, render.WithoutPath(err)),
 		Detail: []string{
 			fmt.Sprintf("The record of fleet %q is beside that spec, and the plan works only with it: "+
@@ -107,7 +106,7 @@ func (p *Proposal) checkImagesExist(path string) error {
 	}
 	for _, source := range images.ExamineSources(p.Spec, p.Plan, p.Location.Mode()) {
 		if source.Err != nil {
-			return &wire.Error{Code: api.CodeNotFound, Message: source.Refusal().Summary,
+			return &wire.Error{Code: wire.CodeNotFound, Message: source.Refusal().Summary,
 				Detail: []string{"A plan holds no disks. Put the file back as it was, or plan again."}}
 		}
 	}
@@ -126,7 +125,7 @@ func (p *Proposal) checkImagesExist(path string) error {
 					digest = "no checksum in the spec"
 				}
 				return &wire.Error{
-					Code: api.CodeNotFound, Message: fmt.Sprintf("%s needs %s (%s, %s), which isn't there: %v",
+					Code: wire.CodeNotFound, Message: fmt.Sprintf("%s needs %s (%s, %s), which isn't there: %v",
 						path, image.Location, image.Address, digest, render.WithoutPath(err)),
 					Detail: []string{
 						"A plan holds no images. Put the file back, or plan again with one that there is.",

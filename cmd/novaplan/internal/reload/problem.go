@@ -81,5 +81,5 @@ func WithSource(problem string, at spec.Source) string {
 // IsPermanent reports whether retrying cannot help, because the folder does not fit this record or server.
 func IsPermanent(err error) bool {
 	var e *wire.Error
-	return errors.As(err, &e) && e.Code == api.CodeInvalid
+	return errors.As(err, &e) && e.Code == wire.CodeInvalid
 }

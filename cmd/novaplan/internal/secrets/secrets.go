@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
-	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -62,7 +61,7 @@ func keyLostError(cluster string) error {
 		return err
 	}
 	return &wire.Error{
-		Code: api.CodeFailed, Message: "the key of this cluster's secrets is missing: " + path,
+		Code: wire.CodeFailed, Message: "the key of this cluster's secrets is missing: " + path,
 		Detail: []string{
 			"Copy it from where this fleet was applied last (mode 0600). If it is lost, " +
 				"`novaplan takeover` makes a new one",

@@ -75,7 +75,7 @@ func summaryLine(p *planning.Proposal) string {
 func (w *watcher) withdrawPending(ctx context.Context, reason string) {
 	if w.pending != nil && w.pendingID != "" && w.session != nil {
 		err := w.session.DropPlan(ctx, w.pendingID, reason)
-		if err != nil && api.AsError(err).Code != api.CodeNotFound { // The plan may be gone already.
+		if err != nil && api.AsError(err).Code != wire.CodeNotFound { // The plan may be gone already.
 			w.c.Notef("Warning: %v", err)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 // activeApply is a plan that is being carried out. Its own goroutine follows the events.
@@ -107,7 +106,7 @@ func (a *activeApply) follow(
 	for {
 		a.out, a.err = apply.Submit(ctx, a.p.Session, request, report)
 		var failed *wire.Error
-		if !errors.As(a.err, &failed) || failed.Code != api.CodeBusy {
+		if !errors.As(a.err, &failed) || failed.Code != wire.CodeBusy {
 			return
 		}
 		if loop.Sleep(ctx, busyRetryDelay) != nil {

@@ -175,7 +175,7 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 // create empty what a lost fleet has backed up. No watcher does that by itself.
 func needsPerson(p *planning.Proposal) bool {
 	concerns := func(m wire.Message) bool {
-		return m.Code == plan.CodeHalted || m.Code == planner.CodeHandEdit || m.Code == plan.CodeNotRestored
+		return m.Code == plan.CodeHalted || m.Code == plan.CodeHandEdit || m.Code == plan.CodeNotRestored
 	}
 	undoes := func(c wire.Change) bool { return c.Reason.Code == plan.ReasonFoundChanged }
 	return !p.Request.Options.LeaveHalted &&

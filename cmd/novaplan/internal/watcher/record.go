@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
-	"github.com/novaplan/novaplan/internal/server/api"
 )
 
 // recordPollInterval is the time between checks that the record's files still exist.
@@ -61,7 +60,7 @@ func (w *watcher) dirExists() bool {
 
 // missingRecordError returns an error if the record is not where other commands expect it. No save may be applied then.
 func (w *watcher) missingRecordError() error {
-	e := &wire.Error{Code: api.CodeInvalid}
+	e := &wire.Error{Code: wire.CodeInvalid}
 	switch dir := w.location.RecordDir(); {
 	case w.recordFiles.IsUnchanged():
 		return nil

@@ -4,10 +4,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func fromSurvival(s *planner.Survival) *wire.Survival {
+func fromSurvival(s *plan.Survival) *wire.Survival {
 	if s == nil {
 		return nil
 	}
@@ -17,19 +18,19 @@ func fromSurvival(s *planner.Survival) *wire.Survival {
 	}
 }
 
-func fromBalance(b *planner.Balance) *wire.Balance {
+func fromBalance(b *plan.Balance) *wire.Balance {
 	if b == nil {
 		return nil
 	}
 	return &wire.Balance{
 		Strategy: string(b.Strategy), By: string(b.By), Before: b.Before, After: b.After,
-		Hosts: Each(b.Hosts, func(h *planner.HostBalance) wire.HostBalance {
+		Hosts: Each(b.Hosts, func(h *plan.HostBalance) wire.HostBalance {
 			return wire.HostBalance{Host: string(h.Host), Before: wire.Share(h.Before), After: wire.Share(h.After)}
 		}),
 	}
 }
 
-func fromWaves(waves []planner.Wave) (all []wire.Wave) {
+func fromWaves(waves []plan.Wave) (all []wire.Wave) {
 	text := func(a *spec.Address) string { return string(*a) }
 	for _, w := range waves {
 		all = append(all, wire.Wave{
@@ -40,10 +41,10 @@ func fromWaves(waves []planner.Wave) (all []wire.Wave) {
 }
 
 // FromCapacity converts a capacity to wire form.
-func FromCapacity(c *planner.Capacity) *wire.Capacity {
+func FromCapacity(c *plan.Capacity) *wire.Capacity {
 	return &wire.Capacity{
 		FormatVersion: wire.CapacityFormat, Pool: c.Pool, Survival: *fromSurvival(&c.Survival),
-		Flavors: Each(c.Flavors, func(f *planner.FlavorCapacity) wire.FlavorCapacity {
+		Flavors: Each(c.Flavors, func(f *plan.FlavorCapacity) wire.FlavorCapacity {
 			return wire.FlavorCapacity(*f)
 		}),
 		Warnings: Each(c.Warnings, FromMessage),
@@ -51,7 +52,7 @@ func FromCapacity(c *planner.Capacity) *wire.Capacity {
 }
 
 // FromFailover converts a failover to wire form, and only counts its guests.
-func FromFailover(f *planner.Failover) wire.Failover {
+func FromFailover(f *plan.Failover) wire.Failover {
 	out := wire.Failover{
 		Host: string(f.Host), Name: f.Name, Obstacles: f.Obstacles, Total: len(f.Guests), Waiting: map[string]int{},
 	}
@@ -70,7 +71,7 @@ func FromFailover(f *planner.Failover) wire.Failover {
 }
 
 // FromGuestFailover converts one guest of a failover to wire form.
-func FromGuestFailover(g *planner.GuestFailover) wire.GuestFailover {
+func FromGuestFailover(g *plan.GuestFailover) wire.GuestFailover {
 	return wire.GuestFailover{
 		Address: string(g.Address), Priority: g.Priority, Outcome: g.Outcome, To: g.To, Detail: g.Detail,
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/external"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -48,7 +47,7 @@ func fromLeftOut(hosts []plan.LeftOut) (all []wire.LeftOut) {
 	return all
 }
 
-func fromOutdated(guests []planner.Outdated) (all []wire.Outdated) {
+func fromOutdated(guests []plan.Outdated) (all []wire.Outdated) {
 	for _, g := range guests {
 		all = append(all, wire.Outdated{Address: string(g.Address), Attributes: g.Attributes, Objection: g.Objection})
 	}

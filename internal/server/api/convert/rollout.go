@@ -2,10 +2,10 @@ package convert
 
 import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/plan"
 )
 
-func fromRollouts(rollouts []planner.Rollout) (all []wire.Rollout) {
+func fromRollouts(rollouts []plan.Rollout) (all []wire.Rollout) {
 	for _, r := range rollouts {
 		waves := make([][]string, len(r.Waves))
 		for n, wave := range r.Waves {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -31,10 +31,10 @@ const (
 
 // capacityCache keeps the last count, because one can take a second in a large fleet.
 type capacityCache struct {
-	count func(state.State, *observed.Fleet, spec.Address) *planner.Capacity
+	count func(state.State, *observed.Fleet, spec.Address) *plan.Capacity
 
 	mu        sync.Mutex // held while counting, so that concurrent scrapes share the result
-	last      *planner.Capacity
+	last      *plan.Capacity
 	versions  attention.RecordVersions
 	index     uint64
 	reachable []bool // in the order of the spec's hosts
@@ -43,7 +43,7 @@ type capacityCache struct {
 }
 
 // get returns the capacity, or nil until every host has been observed: the others would count as having no room.
-func (c *capacityCache) get(st state.State, seen *observed.Fleet) *planner.Capacity {
+func (c *capacityCache) get(st state.State, seen *observed.Fleet) *plan.Capacity {
 	if st.Desired == nil {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (c *capacityCache) get(st state.State, seen *observed.Fleet) *planner.Capac
 	return c.last
 }
 
-func collectCapacity(c *planner.Capacity, set setter) {
+func collectCapacity(c *plan.Capacity, set setter) {
 	if c == nil {
 		return
 	}

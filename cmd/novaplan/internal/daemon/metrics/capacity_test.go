@@ -10,18 +10,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
 func TestWhenCapacityIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		counts := 0
-		cache := capacityCache{count: func(state.State, *observed.Fleet, spec.Address) *planner.Capacity {
+		cache := capacityCache{count: func(state.State, *observed.Fleet, spec.Address) *plan.Capacity {
 			counts++
 			time.Sleep(time.Second)
-			return &planner.Capacity{}
+			return &plan.Capacity{}
 		}}
 		var st state.State
 		seen := &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": {Reachable: true}}}
@@ -59,9 +59,9 @@ func TestCapacitySeries(t *testing.T) {
 		got = append(got, fmt.Sprint(names[d], labels, v))
 	}
 	collectCapacity(nil, set)
-	collectCapacity(&planner.Capacity{
-		Survival: planner.Survival{Failing: []string{"a", "b"}},
-		Flavors: []planner.FlavorCapacity{
+	collectCapacity(&plan.Capacity{
+		Survival: plan.Survival{Failing: []string{"a", "b"}},
+		Flavors: []plan.FlavorCapacity{
 			{Flavor: "s", Now: 9, OneHostLost: 5}, {Flavor: "s", Zone: "north", Now: 4}, {Flavor: "s"},
 		},
 	}, set)
