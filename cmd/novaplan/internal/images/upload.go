@@ -19,10 +19,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The codes of a plan's warnings about uploads.
-const (
-	CodeUpload = "image-upload"
-)
+// CodeUpload is the code of a plan's warning about uploads.
+const CodeUpload = "image-upload"
 
 // Uploads is what the servers have of a spec's local images. The zero value is for a controller on this machine.
 type Uploads struct {
