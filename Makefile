@@ -88,10 +88,6 @@ test-kvm: install-lab build ## the package on two whole Debian machines with KVM
 	deb=$$(packaging/build-deb bin/novaplan $(VERSION) "$(CURDIR)/bin") && \
 	  $(MANUAL) -run '/^($(CHECKS))$$' ./internal/test/e2e/kvm -deb "$$deb" -keep '$(KEEP)'
 
-# Former names.
-test-unit test-lab: ; @$(MAKE) --no-print-directory test-ci FROM=test PART=$(@:test-%=%)
-test-race: ; @$(MAKE) --no-print-directory test-ci PART=race
-
 check: vet lint check-web ## format, vet, staticcheck; types and lint of the page's scripts
 
 # UNCHECKED names a package to leave out.

@@ -17,7 +17,6 @@ import (
 
 func newApprove(c *cli.Context) *cobra.Command {
 	var flags apply.Options
-	var list, drop bool
 	cmd := &cobra.Command{
 		Use:   "approve [ID] [DIR]",
 		Short: "Carry out a plan that waits for approval, or list and delete such plans",
@@ -31,24 +30,14 @@ guest. The setting auto-apply decides which edits those are.`,
   novaplan approve delete 3f9a1c2b -message "ann still needs it"`,
 		Args: cli.MaxArgs(2, "the id of a plan and a folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if drop && (list || len(args) == 0) {
-				return cli.UsageError(cmd, "-drop wants the id of a plan; `novaplan approve list` shows them")
-			}
-			if len(args) == 0 || list {
+			if len(args) == 0 {
 				at := connect.Locate(c, cli.DirArg(args), flags.Simulate, "approve")
 				return listPending(cmd.Context(), c, at, printPending)
-			}
-			if drop {
-				at := connect.Locate(c, cli.DirArg(args[1:]), flags.Simulate, "approve")
-				return dropPending(cmd.Context(), c, at, args[0], flags.Message)
 			}
 			return runRecorded(c, cmd, cli.DirArg(args[1:]), wire.From{Pending: args[0]}, &flags, "approve")
 		},
 	}
 	addRecordedFlags(cmd, &flags)
-	cmd.Flags().BoolVar(&list, "list", false, "the same as approve list")
-	cmd.Flags().BoolVar(&drop, "drop", false, "the same as approve delete")
-	cli.MarkOlderSpellings(cmd, "list", "drop")
 	cmd.AddCommand(newApproveList(c), newApproveDelete(c))
 	return cmd
 }

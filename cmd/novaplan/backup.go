@@ -32,8 +32,11 @@ func newBackupCommand(c *cli.Context, cmd *cobra.Command) *backupCommand {
 	b := &backupCommand{c: c, cmd: cmd}
 	addLoaderFlags(cmd, &b.flags.Loader)
 	addRecordedFlags(cmd, &b.flags)
-	cmd.Flags().StringVar(&b.host, "host", "", "search the pool on this `HOST`, if the pool is local to each host")
 	return b
+}
+
+func (b *backupCommand) addHostFlag() {
+	b.cmd.Flags().StringVar(&b.host, "host", "", "search the pool on this `HOST`, if the pool is local to each host")
 }
 
 const backupLong = `Backup copies all disks of a guest, as they are at one instant, while the guest keeps running. The
@@ -57,32 +60,11 @@ func newBackup(c *cli.Context) *cobra.Command {
   novaplan backup list`,
 	}
 	b := newBackupCommand(c, cmd)
-	list := cmd.Flags().Bool("list", false, "the same as backup list")
-	verify := cmd.Flags().Bool("verify", false, "the same as backup verify")
-	discard := cmd.Flags().Bool("discard", false, "the same as backup delete")
-	scan := cmd.Flags().String("scan", "", "the same as backup scan `PLACE`")
-	cli.MarkOlderSpellings(cmd, "list", "verify", "discard", "scan")
-	cli.HideFlags(cmd, "host")
 	cmd.AddCommand(newBackupList(c), newBackupDelete(c), newBackupVerify(c), newBackupScan(c))
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		switch modes := slices.DeleteFunc([]bool{*list, *verify, *discard, *scan != ""}, func(on bool) bool {
-			return !on
-		}); {
-		case len(modes) > 1:
-			return cli.UsageError(cmd, "give only one of -list, -verify, -discard and -scan")
-		case *scan == "" && b.host != "", *scan != "" && len(args) > 0:
-			return cli.UsageError(cmd, "-scan takes no further arguments, and -host goes only with it")
-		case *scan != "":
-			return b.scan(*scan)
-		case *list:
-			return b.list(args)
-		case *verify:
-			return b.tend(plan.AskVerifyBackup, args)
-		case len(args) == 0:
+		if len(args) == 0 {
 			return cli.UsageError(cmd,
 				"backup wants an address, such as instance.db; `novaplan backup list` shows all backups")
-		case *discard:
-			return b.tend(plan.AskDiscardBackup, args)
 		}
 		return b.backUp(args)
 	}
@@ -116,7 +98,6 @@ trash. It never deletes the files of a backup that another fleet has made.` + ba
 		Args: cli.SomeArgs("the ID of a backup, or a guest; `novaplan backup list` shows them"),
 	}
 	b := newBackupCommand(c, cmd)
-	cli.HideFlags(cmd, "host")
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.tend(plan.AskDiscardBackup, args) }
 	return cmd
 }
@@ -130,7 +111,6 @@ checks all backups. A damaged one is marked in novaplan backup list.` + backupsH
 		Example: "  novaplan backup verify\n  novaplan backup verify instance.db",
 	}
 	b := newBackupCommand(c, cmd)
-	cli.HideFlags(cmd, "host")
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.tend(plan.AskVerifyBackup, args) }
 	return cmd
 }
@@ -148,6 +128,7 @@ PLACE is ` + places + ".",
 		Args:    cli.OneArg(places),
 	}
 	b := newBackupCommand(c, cmd)
+	b.addHostFlag()
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.scan(args[0]) }
 	return cmd
 }

@@ -87,11 +87,10 @@ func addWideFlag(cmd *cobra.Command) {
 	cmd.Flags().StringP("output", "o", "table", "print in this `FORMAT`: table, or wide for all columns on a terminal too")
 }
 
-// layoutOf returns the layout that -o asks for. The older spellings of lists have the -o of a plan, and ignore its
-// other values.
+// layoutOf returns the layout that -o asks for.
 func layoutOf(c *cli.Context, cmd *cobra.Command) (render.Options, error) {
 	f, o := cmd.Flags().Lookup("output"), c.Layout()
-	if format := f.Value.String(); format != "wide" && format != f.DefValue && cmd.Name() == "list" {
+	if format := f.Value.String(); format != "wide" && format != f.DefValue {
 		return o, cli.UsageError(cmd, fmt.Sprintf("-o %s: want %s or wide; -json prints JSON", format, f.DefValue))
 	}
 	o.Wide = f.Value.String() == "wide"

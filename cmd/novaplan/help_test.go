@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,7 +25,6 @@ func printed(t *testing.T, args ...string) string {
 func parseLine(line string) (*cobra.Command, error) {
 	root := quietRoot()
 	args := cli.NormalizeFlags(root, strings.Fields(line))
-	cli.KeepOlderSpellings(root, args)
 	cmd, rest, err := root.Find(args)
 	if err != nil {
 		return nil, err
@@ -34,36 +32,12 @@ func parseLine(line string) (*cobra.Command, error) {
 	return cmd, cmd.ParseFlags(rest)
 }
 
-//tier:race all
-func TestReleasedCommandsAreAccepted(t *testing.T) {
-	text, err := os.ReadFile("testdata/released-commands.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "#") {
-			continue
-		}
-		command, flags, _ := strings.Cut(line, ":")
-		for flag := range strings.FieldsSeq(flags + " addr= chdir= host-timeouts= no-color stack=") {
-			name, takesValue := strings.CutSuffix(flag, "=")
-			cmd, err := parseLine(command)
-			if err != nil || cmd.Flags().NArg() > 0 {
-				t.Fatalf("novaplan %s is no command: %v", command, err)
-			}
-			if f := cmd.Flag(name); f == nil || takesValue != (f.NoOptDefVal == "") {
-				t.Errorf("novaplan %s doesn't take -%s as it did", command, flag)
-			}
-		}
-	}
-}
-
 func TestIdleFlagsAreHiddenAndAccepted(t *testing.T) {
 	for _, c := range []struct{ command, hidden, shown string }{
 		{"confirm", "allow-partial", "addr stack input host-timeouts"},
-		{"snapshot", "allow-partial list discard", "all-disks"},
+		{"snapshot", "allow-partial", "all-disks"},
 		{"snapshot delete", "allow-partial auto-approve input", "message"},
-		{"backup", "allow-partial host=a scan=a", "auto-approve"},
+		{"backup", "allow-partial", "auto-approve"},
 		{"backup scan", "allow-partial", "host"},
 		{"destroy", "allow-partial", "purge"},
 		{"apply", "", "allow-partial addr login stack input host-timeouts"},

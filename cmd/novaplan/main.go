@@ -70,7 +70,6 @@ func run(ctx context.Context, args []string, c *cli.Context) (code int) {
 	if err != nil {
 		return exitCode(ctx, c, err)
 	}
-	cli.KeepOlderSpellings(root, args)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	defer warnIfMoved(c, cmd, err)

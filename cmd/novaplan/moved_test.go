@@ -95,7 +95,7 @@ func TestEveryCommandSaysThatTheFleetMoved(t *testing.T) {
 		}
 	}
 	visit(newRoot(&cli.Context{}))
-	check("backup", "-list")
+	check("backup", "list")
 	check("status", "-json")
 	t.Chdir(home)
 	check("status", fleet)

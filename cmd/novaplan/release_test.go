@@ -15,8 +15,26 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
-// correctedScripts has the scripts of the previous release that relied on a result which was wrong, with that result.
-var correctedScripts = map[string]string{}
+// correctedScripts has the scripts of the previous release that relied on a result which was wrong, or on something
+// that its manual doesn't show, each with that reason.
+var correctedScripts = map[string]string{
+	"advice_edits":     hiddenFlags,
+	"backup":           hiddenFlags,
+	"backup_elsewhere": hiddenFlags,
+	"backup_offsite":   hiddenFlags,
+	"backup_policy":    hiddenFlags,
+	"backup_volume":    hiddenFlags,
+	"names":            hiddenFlags,
+	"names_shifted":    hiddenFlags,
+	"pool_ceph":        hiddenFlags,
+	"restore_choices":  hiddenFlags,
+	"snapshot":         hiddenFlags,
+	"spellings":        hiddenFlags,
+	"takeover_images":  hiddenFlags,
+	"volume_sources":   hiddenFlags,
+}
+
+const hiddenFlags = "it lists, verifies, scans or deletes with a flag such as backup -list, instead of the subcommand"
 
 // TestScriptsOfThePreviousRelease stands in for the programs that people have written against that release. Exit codes,
 // files and JSON must be as they were, and prose may change. Scripts in real time are left out, because they wait for

@@ -71,6 +71,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore -all -from bucket.offsite`,
 	}
 	r := &restoreCommand{backupCommand: newBackupCommand(c, cmd)}
+	r.addHostFlag()
 	r.request.Action = string(plan.AskRestore)
 	addAsAppliedFlag(cmd, &r.flags)
 	ask := &r.request

@@ -31,7 +31,7 @@ A guest that has the name of a subcommand needs its address, such as instance.li
 // newSnapshot returns the command that creates, lists and deletes snapshots.
 func newSnapshot(c *cli.Context) *cobra.Command {
 	var name string
-	var list, discard, allDisks bool
+	var allDisks bool
 	cmd := newOneOff(c, "snapshot ADDRESS...",
 		"Take snapshots of guests or volumes, or list and delete snapshots",
 		func(ask *wire.Ask) {
@@ -45,28 +45,9 @@ func newSnapshot(c *cli.Context) *cobra.Command {
 	cmd.Flags().StringVar(&name, "name", "",
 		"give the snapshot this `NAME`, instead of the instance's name and a number")
 	cmd.Flags().BoolVar(&allDisks, "all-disks", false, "take all disks and volumes of the guest at one instant")
-	cmd.Flags().BoolVar(&list, "list", false, "the same as snapshot list")
-	cmd.Flags().BoolVar(&discard, "discard", false, "the same as snapshot delete")
-	cli.MarkOlderSpellings(cmd, "list", "discard")
 	cmd.AddCommand(newSnapshotList(c), newSnapshotDelete(c))
-	args, run := cmd.Args, cmd.RunE
-	cmd.Args = func(cmd *cobra.Command, given []string) error {
-		if list {
-			return cobra.NoArgs(cmd, given)
-		}
-		return args(cmd, given)
-	}
+	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, given []string) error {
-		switch {
-		case allDisks && (list || discard):
-			return cli.UsageError(cmd, "-all-disks doesn't go with -list or -discard")
-		case list:
-			return listSnapshots(c, cmd, false)
-		case discard:
-			flags := apply.Options{Parallelism: defaultParallelism}
-			flags.Format, flags.Simulate = "text", simulateFlag(cmd)
-			return deleteSnapshots(c, cmd, &flags, given)
-		}
 		err := run(cmd, given)
 		if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNotFound && len(given) == 2 &&
 			name == "" && strings.Contains(e.Message, strconv.Quote(given[1])) { // as in Proxmox and Incus

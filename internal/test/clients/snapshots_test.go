@@ -51,7 +51,7 @@ func checkSnapshots(t *testing.T, u *cloudtest.User, server string) string {
 func awaitSnapshots(t *testing.T, u *cloudtest.User, n int) {
 	t.Helper()
 	cloudtest.Eventually(t, func() error {
-		out, err := u.Cluster.Try("snapshot", "-list", "-o", "wide", "-stack", u.Project)
+		out, err := u.Cluster.Try("snapshot", "list", "-o", "wide", "-stack", u.Project)
 		if err == nil && strings.Count(out, " MiB ") != n {
 			err = fmt.Errorf("want %d snapshots:\n%s", n, out)
 		}

@@ -65,7 +65,7 @@ func TestBucketAndKeyRestoreAGuest(t *testing.T) {
 		if f.run("backup", db).ok(); n == 0 {
 			openWithStandardTools(t, server, dir)
 			f.lab.Exec("kvm1", "qemu-img", "compare", "-U", f.disksOf(db)["vdb"], dir+"/disk.qcow2")
-			if r := other.run("backup", "-scan", "bucket.far"); !strings.Contains(r.stdout+r.stderr, "opens 1 of") {
+			if r := other.run("backup", "scan", "bucket.far"); !strings.Contains(r.stdout+r.stderr, "opens 1 of") {
 				t.Errorf("with a wrong key: %+v", r)
 			}
 			other.use("other", "2", blocks)
@@ -84,8 +84,8 @@ func TestBucketAndKeyRestoreAGuest(t *testing.T) {
 		other.run(restore...).ok()
 		f.lab.Exec("kvm2", "qemu-img", "compare", "-U", f.disksOf(db)["vdb"], other.disksOf(db)["vdb"])
 	}
-	f.run("backup", "-verify").ok()
-	f.run("backup", "-discard", db, "-auto-approve").ok()
+	f.run("backup", "verify").ok()
+	f.run("backup", "delete", db, "-auto-approve").ok()
 	for o := range server.ListObjectsIter(t.Context(), s3test.Bucket, minio.ListObjectsOptions{}) {
 		t.Errorf("%s is left (%v)", o.Key, o.Err)
 	}
@@ -118,7 +118,7 @@ func offsiteScenario(nextIsWhole deed) killScenario {
 	}
 	return killScenario{name: "backup-offsite", sequence: "elsewhere snapshot", from: "backup", also: []string{"sending"},
 		prepare: after(hasBucket, has(made, "# more", rules), runs(backup...), marks, works)(backup...),
-		then: inTurn(nextIsWhole, runs("backup", "-verify"), func(k *trial) {
+		then: inTurn(nextIsWhole, runs("backup", "verify"), func(k *trial) {
 			for _, b := range k.status().Backups {
 				if len(b.Copies) != 1 {
 					k.t.Errorf("%s has the copies %q", b.ID, b.Copies)

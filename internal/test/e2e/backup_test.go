@@ -53,7 +53,7 @@ func (f *fleet) writeTo(address string, n int, command string) {
 
 // kindsOfBackups returns "full" or "incremental" for each backup, the oldest first.
 func (f *fleet) kindsOfBackups() string {
-	list := f.run("backup", "-list").ok().stdout
+	list := f.run("backup", "list").ok().stdout
 	f.t.Log(list)
 	return strings.Join(regexp.MustCompile(`full|incremental`).FindAllString(list, -1), " ")
 }
@@ -81,7 +81,7 @@ func TestBackupsComeBackInAnotherFleet(t *testing.T) {
 	if got := f.kindsOfBackups(); got != "full incremental incremental" {
 		t.Errorf("the backups are %s", got)
 	}
-	f.run("backup", "-verify").ok()
+	f.run("backup", "verify").ok()
 	f.writeTo(db, 1, "flush")
 
 	other := &fleet{t: t, lab: f.lab, dir: t.TempDir(), config: t.TempDir(), image: f.image}

@@ -105,7 +105,7 @@ func (f *figures) snapshotLocal() {
 	if err := os.Remove(filepath.Join(filepath.Dir(disk), "twin.qcow2")); err != nil {
 		f.t.Fatal(err)
 	}
-	f.run("snapshot", "-auto-approve", "-discard", "taken").ok()
+	f.run("snapshot", "delete", "taken").ok()
 	f.forget()
 }
 

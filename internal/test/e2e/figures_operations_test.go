@@ -117,7 +117,7 @@ func (f *figures) round() {
 	w.does("terminate", "undefine twin; nwfilter-undefine twins; vol-delete DIR/twin.img; vol-delete DIR/twin.qcow2",
 		nil)
 	f.virsh(w.host, w.words.Replace("vol-delete DIR/twin-data.img; vol-delete DIR/twin-backup.qcow2"))
-	f.run("snapshot", "-auto-approve", "-discard", "taken").ok()
+	f.run("snapshot", "delete", "taken").ok()
 }
 
 // downtimes notes how long QEMU says that the last live migrations to a host stopped the guests.

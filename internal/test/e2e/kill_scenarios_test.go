@@ -379,7 +379,7 @@ func copyScenarios() []killScenario {
 				runs(backup...), marks, works)(backup...)},
 		offsiteScenario(nextIsWhole),
 		{name: "discard-backup", sequence: "discard backups", then: nextIsWhole,
-			prepare: after(backedUp(made))("backup", "-discard", trialDB)},
+			prepare: after(backedUp(made))("backup", "delete", trialDB)},
 		{name: "restore", sequence: "backup rebuild", sample: "start",
 			prepare: after(backedUp(made), goesBack("root", "data"))(restore...)},
 		{name: "restore-snapshot", sequence: "backup rebuild", sample: "define",
@@ -391,7 +391,8 @@ func copyScenarios() []killScenario {
 				for _, disk := range []string{"root", "data"} { // The guest may have worked before a second attempt.
 					k.approve(disk, k.marked[disk], k.newest[disk])
 				}
-				inTurn(runs("restore", "-snapshot", "before", trialDB), runs("snapshot", "-discard", "before"), compares)(k)
+				inTurn(runs("restore", "-snapshot", "before", trialDB),
+					runs("snapshot", "delete", "before"), compares)(k)
 			}},
 		{name: "restore-elsewhere", sequence: "restore migrate", then: unfences,
 			prepare: after(backedUp(made), fences, applies, goesBack("root", "data"))(restore...)},

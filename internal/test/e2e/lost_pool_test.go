@@ -76,7 +76,7 @@ func TestForeignRBDSnapshots(t *testing.T) {
 	}
 	f.mark(guestDB, "2", 0, 1)
 	f.run("restore", "-auto-approve", "-snapshot", "all", guestDB).ok()
-	f.run("snapshot", "-auto-approve", "-discard", "snapshot.root").ok()
+	f.run("snapshot", "delete", "snapshot.root").ok()
 	if r := f.run("trash", "purge", "-all", "-confirm", "e2e"); !strings.Contains(r.stderr, "somebody else's snapshot") {
 		t.Errorf("the purge says:\n%s%s", r.stdout, r.stderr)
 	}

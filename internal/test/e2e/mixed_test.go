@@ -142,7 +142,7 @@ func (f *fleet) operatesOnEachHost(pool string) {
 
 	f.write("snapshots.np.hcl", residentSnapshots)
 	f.apply()
-	f.run("snapshot", "-list").ok().says(`kept["kvm1"]`, `kept["kvm2"]`, `kept["kvm3"]`)
+	f.run("snapshot", "list").ok().says(`kept["kvm1"]`, `kept["kvm2"]`, `kept["kvm3"]`)
 
 	f.write("volumes.np.hcl", fmt.Sprintf(residentVolumes, pool))
 	f.edit("instances.np.hcl", "# volume", "attach { volume = volume.data[each.key] }")

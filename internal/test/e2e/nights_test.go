@@ -99,7 +99,7 @@ func TestWeekOfNights(t *testing.T) {
 			w.backUp(g, night)
 		}
 	}
-	w.run("backup", "-verify").ok()
+	w.run("backup", "verify").ok()
 
 	w.loseHostAndCeph()
 	for _, g := range weekGuests {
@@ -173,7 +173,7 @@ func (w week) linkBytes() int64 {
 }
 
 func (w week) backupsOf(g weekGuest) (all []wire.Backup) {
-	w.must(json.Unmarshal([]byte(w.run("backup", "-list", "-json").ok().stdout), &all))
+	w.must(json.Unmarshal([]byte(w.run("backup", "list", "-json").ok().stdout), &all))
 	return slices.DeleteFunc(all, func(b wire.Backup) bool { return b.Instance != g.address() })
 }
 

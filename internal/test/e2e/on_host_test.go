@@ -90,7 +90,7 @@ func TestCopiesStayOnHosts(t *testing.T) {
 	if got := f.kindsOfBackups(); !strings.HasSuffix(got, "incremental") {
 		t.Errorf("the backups are %s", got)
 	}
-	f.runOffLink("backup", "-verify")
+	f.runOffLink("backup", "verify")
 	f.runOffLink("restore", "-snapshot", "first", db)
 	onDisk(db, `qemu-img compare $0 first`)
 	f.runOffLink("restore", db)
@@ -124,6 +124,6 @@ instance "clone" {
 	refuses("has changed since", "restore", "-snapshot", "first", db)
 	f.lab.Exec(left, "sh", "-ec", decayOf, filepath.Dir(snapshot.Path)+"/np-backup-*/*.0.qcow2")
 	refuses("another checksum", "restore", db)
-	refuses("another checksum", "backup", "-verify")
+	refuses("another checksum", "backup", "verify")
 	onDisk(db, `qemu-img compare $0 second`)
 }

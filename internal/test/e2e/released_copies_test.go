@@ -70,7 +70,7 @@ func TestCopiesOfReleasesComeBack(t *testing.T) {
 
 			f.program = ""
 			f.apply()
-			f.run("backup", "-verify").ok()
+			f.run("backup", "verify").ok()
 			f.restoreSnapshots()
 			f.restoreBackups(f.incremental, "second")
 			f.restoreBackups(f.full, "first")
@@ -138,7 +138,7 @@ func (f *releasedFleet) pruneReleasedBackups() {
 	f.apply()
 	f.fillDisks("fourth", f.guests, `-c "write -P 4 0 1M"`)
 	newest := f.backUp(false)
-	files, rows := listFiles(), f.run("backup", "-list", "-json").ok().stdout
+	files, rows := listFiles(), f.run("backup", "list", "-json").ok().stdout
 	for _, id := range old {
 		if strings.Contains(files+rows, id) {
 			f.t.Errorf("%s isn't pruned:\n%s\n%s", id, files, rows)

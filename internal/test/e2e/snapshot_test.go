@@ -78,7 +78,7 @@ func TestSnapshots(t *testing.T) {
 	if host := f.instance(copied).HostName; host != "kvm2" {
 		t.Errorf("the copy runs on %s", host)
 	}
-	if list := f.run("snapshot", "-list", "-o", "wide").ok().stdout; !strings.Contains(list, "snapshot.golden") ||
+	if list := f.run("snapshot", "list", "-o", "wide").ok().stdout; !strings.Contains(list, "snapshot.golden") ||
 		!strings.Contains(list, "as after a power cut") {
 		t.Errorf("the list says:\n%s", list)
 	}
@@ -106,7 +106,7 @@ func (f *fleet) freezes(address string) {
 	f.run("snapshot", "-name", "frozen", address).ok()
 	f.hears(serial, `agent: freeze`)
 	f.hears(serial, `agent: thaw`)
-	if list := f.run("snapshot", "-list", "-o", "wide").ok().stdout; !regexp.MustCompile(
+	if list := f.run("snapshot", "list", "-o", "wide").ok().stdout; !regexp.MustCompile(
 		`snapshot\.frozen .*file systems frozen`).MatchString(list) {
 		f.t.Errorf("the list says:\n%s", list)
 	}
@@ -119,7 +119,7 @@ func (f *fleet) snapshotsWhatIsOff() {
 	f.edit("instances.np.hcl", `instance "local" {`, "instance \"local\" {\n  state = \"stopped\"")
 	f.apply()
 	f.run("snapshot", "-name", "still", onLocal).ok()
-	f.run("snapshot", "-list", "-o", "wide").ok().says("guest off")
+	f.run("snapshot", "list", "-o", "wide").ok().says("guest off")
 	made := f.status().Snapshots
 	i := slices.IndexFunc(made, func(s wire.DiskSnapshot) bool { return s.Address == "snapshot.still" })
 	disk := regexp.MustCompile(`vda +(\S+)`).FindStringSubmatch(

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -93,7 +94,11 @@ func (c *trio) workForADay(n int) {
 
 // listBackups returns all backups, the oldest first.
 func (f *fleet) listBackups() (all []wire.Backup) {
-	decode(f.t, f.run("backup", "-list", "-json").ok().stdout, &all)
+	list := "list"
+	if !strings.Contains(f.run("backup", "-help").ok().stdout, "backup list") {
+		list = "-list" // The first releases have no such subcommand.
+	}
+	decode(f.t, f.run("backup", list, "-json").ok().stdout, &all)
 	slices.SortFunc(all, func(a, b wire.Backup) int { return a.At.Compare(b.At) })
 	return all
 }

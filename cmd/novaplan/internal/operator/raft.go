@@ -83,8 +83,7 @@ func memberTable(known *wire.Members, o render.Options) string {
 }
 
 func newRemovePeer(c *cli.Context) *cobra.Command {
-	var id string
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Use:     "delete MEMBER",
 		Aliases: []string{"remove-peer"},
 		Short:   "Remove a member for good",
@@ -95,14 +94,9 @@ If the member came from novaplan server init or join, its certificates are refus
 again, move its data folder away and join with a new token. A server that was set up by hand only needs an empty data
 folder.`,
 		Example: "  novaplan operator raft delete gamma",
-		Args:    cli.MaxArgs(1, "the name of a member"),
+		Args:    cli.OneArg("the name of a member; `novaplan operator raft list` has them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 && id != "" {
-				return cli.UsageError(cmd, "name one member, as the argument or with -id")
-			}
-			if id = cmp.Or(id, strings.Join(args, "")); id == "" {
-				return cli.UsageError(cmd, "delete wants the name of a member; `novaplan operator raft list` has them")
-			}
+			id := args[0]
 			return connect.WithMembers(cmd.Context(), c, func(s *connect.Session) error {
 				before := listMembers(cmd.Context(), s)
 				revoked, err := client.Revoker{Client: s.Client}.Member(cmd.Context(), id)
@@ -115,9 +109,6 @@ folder.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "the same as the argument `MEMBER`")
-	cli.HideFlags(cmd, "id")
-	return cmd
 }
 
 // listMembers returns the members for the sake of advice, so a failure only leaves that out.

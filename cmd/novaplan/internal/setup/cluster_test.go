@@ -239,7 +239,7 @@ func TestThreeServersOutliveTheFirstAndTheirCertificates(t *testing.T) {
 	delete(s.addresses, "alpha")
 	token := s.newToken("").Secret
 	s.refuses("server join "+token+s.as("alpha"), "raft delete alpha")
-	s.awaitOutput("operator raft remove-peer -id alpha", "removed")
+	s.awaitOutput("operator raft remove-peer alpha", "removed")
 	s.join("alpha", token)
 	s.awaitVoters("alpha", "beta", "gamma")
 

@@ -289,7 +289,7 @@ func backupAndRestore(f fleet) {
 	f.run("backup", db)
 	f.inGuest(db, "echo two >/data/b; sync")
 	f.run("backup", db)
-	f.want(f.run("backup", "-list"), "incremental")
+	f.want(f.run("backup", "list"), "incremental")
 	f.inGuest(db, "rm /data/a /data/b; sync")
 	f.run("restore", "-auto-approve", db)
 	in := f.instances()[db]

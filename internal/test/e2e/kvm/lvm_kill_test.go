@@ -98,7 +98,7 @@ func killsInGroups(f fleet) {
 	f.killInEachStep("apply")
 	declare("pool = pool.san")
 	try("/dev/san", 'i', 'j', "apply")
-	f.run("snapshot", "-discard", "before", "-auto-approve")
+	f.run("snapshot", "delete", "before", "-auto-approve")
 	f.must(os.Remove(f.path("kim.np.hcl")))
 	f.killInEachStep("apply")
 }
