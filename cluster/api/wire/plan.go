@@ -261,10 +261,6 @@ func (p *Plan) Blocked() bool { return len(p.Errors) > 0 || len(p.Unplaced) > 0 
 // for them, such as guests that are frozen, missing or off. A fenced host stands for the guests that wait for it.
 func (p *Plan) LeftAsTheyAre() (addresses []string) {
 	for _, m := range p.Warnings {
-		switch m.Code { // An earlier server marks no warnings.
-		case "other-disks", "stays-off", "frozen", "missing", "fenced", "rolling", "rollout-halted":
-			m.Unreached = true
-		}
 		if m.Unreached {
 			addresses = append(addresses, m.Address)
 		}

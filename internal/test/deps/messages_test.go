@@ -99,8 +99,7 @@ var proseReaders = map[string]map[string]string{
 	},
 }
 
-// Facts travel as fields, so that novaplan's sentences can be reworded. What a client must still read from the words of
-// an older server belongs in cluster/api/wire/facts.go.
+// Facts travel as fields, so that novaplan's sentences can be reworded.
 func TestProductReadsFields(t *testing.T) {
 	rules := taint{nearby: true, prose: slices.Concat(proseFields, []string{"Details", "Problem", "CancelReason"})}
 	for root, readers := range proseReaders {

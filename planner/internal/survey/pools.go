@@ -19,8 +19,9 @@ import (
 // pools, because a host never starts those by itself, and those that HoldStalled reports.
 func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 	for _, a := range h.Observed.Strays {
-		out.Warn(plan.Message{Code: plan.CodeFrozen, Address: a, Summary: fmt.Sprintf("%s: %s", a, state.StrayReason),
-			Detail: []string{"The next apply freezes it. " + advise.Resolve(a) + "."}})
+		out.WarnUnreached(plan.Message{Code: plan.CodeFrozen, Address: a,
+			Summary: fmt.Sprintf("%s: %s", a, state.StrayReason),
+			Detail:  []string{"The next apply freezes it. " + advise.Resolve(a) + "."}})
 	}
 	for _, path := range h.Observed.Unlistable {
 		out.Warn(plan.Message{

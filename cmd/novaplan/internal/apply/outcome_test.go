@@ -19,7 +19,7 @@ func TestCancelledWithCause(t *testing.T) {
 			op("2", "cancelled", "1, which it comes after, failed", "1"),
 			op("3", "cancelled", "it can't be started: host a is full", "0"),
 			op("4", "cancelled", "3, which it comes after, was cancelled", "3"),
-			op("5", "cancelled", "cancelled by alice"),
+			{ID: "5", Phase: "cancelled", Error: "cancelled by alice", ByHand: true},
 			op("6", "pending", ""),
 		},
 	})
@@ -34,7 +34,7 @@ func TestSummarizeSaysWhyAnOperationIsParked(t *testing.T) {
 	outcome := Outcome{Result: &wire.Result{Left: []wire.Operation{
 		{ID: "1", Instance: "instance.a", Action: "migrate", Phase: "running", Error: "the pool is read-only"},
 		{ID: "2", Instance: "instance.b", Action: "migrate", Phase: "pending"},
-		{ID: "3", Instance: "instance.c", Action: "migrate", Phase: "cancelled", Error: "cancelled by alice"},
+		{ID: "3", Instance: "instance.c", Action: "migrate", Phase: "cancelled", Error: "cancelled", ByHand: true},
 	}}}
 	outcome.Summarize(c, nil, &wire.Plan{})
 	want := "Unfinished: instance.a: migrate: the pool is read-only\n\n0 operations done, 3 not done.\n"

@@ -41,9 +41,11 @@ func newFleetPlan() *wire.Plan {
 	p.Changes = append(p.Changes, uploaded("image.debian", "422 MiB to 11 hosts on first use", "about 3 min"))
 	added := wire.Reason{Code: "new", Message: "in the spec, on no host"}
 	for n := range 38 {
+		address := fmt.Sprintf("address 10.20.1.%d", n)
 		p.Changes = append(p.Changes, wire.Change{
 			Address: web(n), Action: "create", To: p.Hosts[n%2*6+n/2%6].Address, Reason: added,
-			Details: []string{"flavor m1.small", fmt.Sprintf("address 10.20.1.%d", n)},
+			Details: []string{"flavor m1.small", address},
+			Facts:   &wire.Facts{Flavor: "m1.small", AddressDetails: []string{address}},
 		})
 	}
 	for i, key := range []string{"primary", "standby"} {
@@ -382,6 +384,7 @@ func BenchmarkPlanText(b *testing.B) {
 		p.Changes = append(p.Changes, wire.Change{
 			Address: fmt.Sprintf("instance.w%d", n), Action: "create", To: host("a1"),
 			Details: []string{"flavor s", "address 10.0.0.1"}, Reason: wire.Reason{Code: "new"},
+			Facts: &wire.Facts{Flavor: "s", AddressDetails: []string{"address 10.0.0.1"}},
 		})
 	}
 	for b.Loop() {
