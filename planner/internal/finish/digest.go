@@ -2,7 +2,6 @@ package finish
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -17,17 +16,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hardware"
 )
-
-// digest is the digest of the plans that earlier versions saved. Unlike digestOfEffect, it has the operations' IDs.
-func digest(p *plan.Plan) string {
-	w := hasher{sum: sha256.New()}
-	decided := decidedOperations(p)
-	w.count(len(decided))
-	for _, op := range decided {
-		w.operation(op)
-	}
-	return w.finish(p)
-}
 
 // decidedOperations returns the operations of a plan without backups and precached images.
 func decidedOperations(p *plan.Plan) []*state.Operation {

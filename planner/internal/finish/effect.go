@@ -13,10 +13,9 @@ import (
 )
 
 // HasDigest reports whether p, which was computed from st, is the plan that an approval names. The approval may date
-// from before the fleet's first tenant, or from a version that hashed the IDs of operations.
+// from before the fleet's first tenant.
 func HasDigest(st state.State, p *plan.Plan, o *plan.Options, approved string) bool {
-	return approved == p.Digest || approved == digestOfEffect(st, p, o) ||
-		approved == digest(p) || approved == digest(withoutPlacement(p))
+	return approved == p.Digest || approved == digestOfEffect(st, p, o)
 }
 
 // digestOfEffect identifies what a plan does to each of its subjects. It leaves out explanations, estimates, backups
