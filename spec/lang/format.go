@@ -7,12 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/hclwrite"
+	"github.com/rogpeppe/go-internal/diff"
 
-	"github.com/novaplan/novaplan/internal/textdiff"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
@@ -72,17 +73,15 @@ type Formatted struct {
 	Before, After []byte
 }
 
-// Diff returns the change as a unified diff.
+// Diff returns the change as a patch. For UTF-16, which patches can't hold, it shows the change of the text.
 func (f Formatted) Diff() string {
-	return textdiff.Unified(f.Path, decodeOrRaw(f.Before), decodeOrRaw(f.After))
-}
-
-// decodeOrRaw returns the decoded text of a file, or src itself if it can't be decoded.
-func decodeOrRaw(src []byte) []byte {
-	if text, _, err := textfile.Decode(src); err == nil {
-		return text
+	before, after := f.Before, f.After
+	if !utf8.Valid(before) {
+		before, _, _ = textfile.Decode(before) // Both were decoded for formatting.
+		after, _, _ = textfile.Decode(after)
 	}
-	return src
+	name := filepath.ToSlash(filepath.Clean(f.Path))
+	return string(diff.Diff("old/"+name, before, "new/"+name, after))
 }
 
 // FormatFiles formats the files and folders named by paths and returns those that differ. The

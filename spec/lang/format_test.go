@@ -1,11 +1,13 @@
 package lang
 
 import (
-	"github.com/novaplan/novaplan/internal/textdiff"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 const unformatted = "zone  \"a\" {\nname=\"x\"\n}\n"
@@ -32,8 +34,32 @@ func TestFormattingIsStable(t *testing.T) {
 		}
 		got, diags := Format(name, src)
 		if diags.HasErrors() || string(got) != string(src) {
-			t.Errorf("%s isn't stable under formatting: %s %v", name, textdiff.Unified(name, src, got), diags)
+			t.Errorf("%s isn't stable under formatting: %s %v", name, Formatted{name, src, got}.Diff(), diags)
 		}
+	}
+}
+
+func TestGitAppliesTheDiff(t *testing.T) {
+	tooltest.Need(t, "git")
+	files := map[string]string{
+		"plain.np.hcl":     unformatted,
+		"unended.np.hcl":   strings.TrimSuffix(unformatted, "\n"),
+		"windows.np.hcl":   "\ufeff" + strings.ReplaceAll(unformatted, "\n", "\r\n"),
+		"a b.np.hcl":       unformatted,
+		"two-hunks.np.hcl": unformatted + strings.Repeat("# comment\n", 20) + unformatted,
+	}
+	t.Chdir(writeFolder(t, files))
+	changed, _, diags := FormatFiles([]string{"."}, FormatOptions{})
+	if diags.HasErrors() || len(changed) != len(files) {
+		t.Fatalf("%d files would change: %v", len(changed), diags)
+	}
+	for _, f := range changed {
+		git := exec.Command("git", "apply")
+		git.Stdin = strings.NewReader(f.Diff())
+		if out, err := git.CombinedOutput(); err != nil {
+			t.Errorf("git apply: %v\n%s%s", err, out, f.Diff())
+		}
+		assertContent(t, f.Path, string(f.After))
 	}
 }
 

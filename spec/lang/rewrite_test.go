@@ -119,7 +119,7 @@ func TestFormattingKeepsHowAFileIsSaved(t *testing.T) {
 			write(t, path, string(form.Encode([]byte(untidy))), 0o600)
 			changed, _, diags := FormatFiles([]string{dir}, FormatOptions{Write: true})
 			if diags.HasErrors() || len(changed) != 1 ||
-				!strings.Contains(changed[0].Diff(), "+"+strings.TrimSpace(tidy)) {
+				!strings.Contains(changed[0].Diff(), strings.TrimSpace(tidy)) {
 				t.Errorf("changed %v, said %v", changed, diags)
 			}
 			assertContent(t, path, string(form.Encode([]byte(tidy))))
