@@ -1,7 +1,7 @@
-// Package textfile decodes all text that novaplan reads, however it was saved: with a byte-order mark, in UTF-16, or
-// with any line endings. The result is UTF-8 without a mark and with \n line endings. Begin with [Decode].
+// Package textfile decodes all text that novaplan reads: UTF-8, or UTF-16 with a byte-order mark, with any line
+// endings. The result is UTF-8 without a mark and with \n line endings. Begin with [Decode].
 //
-// The package never guesses. Ambiguous input is an [Error] that names the line and explains how to save the file.
+// The package never guesses. Any other input is an [Error] that names the line.
 package textfile
 
 import (
@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
 )
 
 // Form describes how a text is stored in a file.
@@ -18,14 +20,18 @@ type Form struct {
 	LineEnd  string // the most common line ending: "\n", "\r\n" or "\r"
 }
 
-// Decode returns the text in src and the form in which it was stored. Text that needs no conversion isn't copied. Zero
-// bytes are kept unless the text is UTF-16; the caller decides whether they are valid.
-func Decode(src []byte) ([]byte, Form, error) {
-	text, form, err := toUTF8(src)
-	if err != nil {
-		return nil, form, err
+// Decode returns the text in src and the form in which it was stored.
+func Decode(src []byte) (text []byte, form Form, err error) {
+	form = formOf(src)
+	text, form.LineEnd = normalizeLineEnds(ToUTF8(src, encoding.Nop))
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		isDamaged := form.Encoding != UTF8 && bytes.ContainsRune(line, utf8.RuneError)
+		if isDamaged || !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+			return nil, form, &Error{Line: number}
+		}
 	}
-	text, form.LineEnd = normalizeLineEnds(text)
 	return text, form, nil
 }
 
@@ -34,7 +40,11 @@ func (f Form) Encode(text []byte) []byte {
 	if f.LineEnd != "" && f.LineEnd != "\n" {
 		text = bytes.ReplaceAll(text, []byte("\n"), []byte(f.LineEnd))
 	}
-	return f.fromUTF8(text)
+	if f.Mark {
+		text = append([]byte("\ufeff"), text...)
+	}
+	text, _ = encodings[f.Encoding].NewEncoder().Bytes(text) // These encodings have every character.
+	return text
 }
 
 // Read returns the text of a file. Its errors name the file.
@@ -90,24 +100,4 @@ func dominantLineEnd(windows, lines int) string {
 		return "\r\n"
 	}
 	return "\n"
-}
-
-// lineOf returns the number of the line that an offset lies in, from 1.
-func lineOf(src []byte, offset int) int {
-	return 1 + max(bytes.Count(src[:offset], []byte("\n")), bytes.Count(src[:offset], []byte("\r")))
-}
-
-// indexInvalidUTF8 returns the offset of the first invalid UTF-8 byte, or -1.
-func indexInvalidUTF8(src []byte) int {
-	if utf8.Valid(src) {
-		return -1
-	}
-	for i := 0; i < len(src); {
-		r, size := utf8.DecodeRune(src[i:])
-		if r == utf8.RuneError && size < 2 {
-			return i
-		}
-		i += size
-	}
-	return -1
 }

@@ -1,6 +1,7 @@
 package textfile
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,8 +21,6 @@ func TestDecode(t *testing.T) {
 		"Notepad, UTF-8 with mark": {Mark: true, LineEnd: "\r\n"},
 		"PowerShell's >":           {Encoding: UTF16LE, Mark: true, LineEnd: "\r\n"},
 		"Notepad, big endian":      {Encoding: UTF16BE, Mark: true, LineEnd: "\r\n"},
-		"UTF-16 without a mark":    {Encoding: UTF16LE, LineEnd: "\n"},
-		"the same, big endian":     {Encoding: UTF16BE, LineEnd: "\r\n"},
 		"an old Mac":               {LineEnd: "\r"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -51,26 +50,20 @@ func TestLineEnds(t *testing.T) {
 }
 
 func TestOtherEncodings(t *testing.T) {
-	for src, want := range map[string]string{
-		"a\nb\nname = \"M\xfcller\"\n": `line 3: this isn't UTF-8. In Windows-1252 there is ` +
-			`"ü". Save the file as UTF-8`,
-		"a\r\nhost;caf\xe9;\r\n":              `line 2: this isn't UTF-8. In Windows-1252 there is "é"`,
-		"a\x81b\n":                            "line 1: the byte 0x81 isn't UTF-8",
-		"\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR": "isn't text",
-		"\xff\xfea\x00\n\x00b":                "line 2: the text is in UTF-16LE and damaged here",
-		"\xff\xfea\x00\x00\xd8b\x00":          "line 1: the text is in UTF-16LE and damaged here",
+	for src, line := range map[string]int{
+		"a\nb\nname = \"M\xfcller\"\n":        3,
+		"a\r\nhost;caf\xe9;\r\n":              2,
+		"\ufeffa\rb\x81\r":                    2,
+		"a\nb\x00":                            2,
+		"\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR": 1,
+		"a\x00\n\x00":                         1, // UTF-16 without a mark
+		"\xff\xfea\x00\n\x00b":                2, // UTF-16 that is cut off
+		"\xff\xfea\x00\x00\xd8b\x00":          1, // half of a surrogate pair
+		"\xff\xfe\x00\x00a\x00\x00\x00":       1, // UTF-32
 	} {
-		if got, _, err := Decode([]byte(src)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %q, %v; want %s", src, got, err, want)
-		}
-	}
-}
-
-// Bytes that may not be text are never converted.
-func TestLeftAlone(t *testing.T) {
-	for _, src := range []string{"a\x00b", "\x00\x00\x00\x00", "ab\x00\x00cd", "\x01\x00\x02\x00", "\x00"} {
-		if got, _, err := Decode([]byte(src)); err != nil || string(got) != src {
-			t.Errorf("%q: got %q, %v", src, got, err)
+		got, _, err := Decode([]byte(src))
+		if e, ok := errors.AsType[*Error](err); !ok || e.Line != line {
+			t.Errorf("%q: got %q, %v; want an error in line %d", src, got, err, line)
 		}
 	}
 }
@@ -105,7 +98,7 @@ func TestRoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		form := Form{Mark: true, Encoding: rapid.SampledFrom([]Encoding{UTF8, UTF16LE, UTF16BE}).Draw(t, "encoding"),
 			LineEnd: rapid.SampledFrom([]string{"\n", "\r\n", "\r"}).Draw(t, "line end")}
-		text := strings.ReplaceAll(rapid.String().Draw(t, "text"), "\r", "")
+		text := strings.NewReplacer("\r", "", "\x00", "", "\ufffd", "").Replace(rapid.String().Draw(t, "text"))
 		if got, _, err := Decode(form.Encode([]byte(text))); err != nil || string(got) != text {
 			t.Fatalf("%+v: %q became %q, %v", form, text, got, err)
 		}

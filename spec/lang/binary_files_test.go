@@ -14,9 +14,10 @@ func TestBinaryFiles(t *testing.T) {
 		want    string
 		errors  int
 	}{
-		"zero bytes":     {"zone \"a\" {}\x00", "a.np.hcl holds zero bytes", 1},
-		"damaged UTF-16": {"\xff\xfez\x00o\x00n\x00e", "the text is in UTF-16LE and damaged here", 1},
-		"Latin-1":        {"locals {\n  city = \"K\xf6ln\"\n}\n", `In Windows-1252 there is "ö"`, 1},
+		"zero bytes":     {"zone \"a\" {}\x00", "a.np.hcl: line 1: this isn't UTF-8 text", 1},
+		"damaged UTF-16": {"\xff\xfez\x00o\x00n\x00e", "this isn't UTF-8 text", 1},
+		"bare UTF-16":    {"#\x00\n\x00", "this isn't UTF-8 text", 1},
+		"Latin-1":        {"locals {\n  city = \"K\xf6ln\"\n}\n", "on a.np.hcl line 2", 1},
 		"escapes":        {"zone \"a\" { nam = \"\x1b[2J\" }\n", "There is no argument named \"nam\"", 1},
 		"carriage":       {"zone \"a\" {\r\n  nam = 1\r\n}\r\n", "Did you mean name?", 1},
 		"byte-order":     {"\xef\xbb\xbfzone \"a\" {}\n", "", 0},

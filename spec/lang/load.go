@@ -1,7 +1,6 @@
 package lang
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -306,41 +304,18 @@ func (ld *loader) readText(name, path string, confined bool) ([]byte, bool) {
 		return nil, false
 	}
 	text, _, err := textfile.Decode(src)
-	if err != nil {
+	if wrong, ok := errors.AsType[*textfile.Error](err); ok {
+		at := hcl.Pos{Line: wrong.Line, Column: 1}
 		ld.ev.partial = true
-		ld.ev.add(ld.encodingDiagnostic(name, src, err))
-		return nil, false
+		ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Not UTF-8",
+			Detail: fmt.Sprintf("%s: %s.", name, wrong), Subject: &hcl.Range{Filename: name, Start: at, End: at}})
 	}
-	return text, true
-}
-
-// encodingDiagnostic returns the diagnostic for a file in an unknown encoding. If the file is plausible as
-// Windows-1252, the snippet is shown in that encoding.
-func (ld *loader) encodingDiagnostic(name string, src []byte, err error) *hcl.Diagnostic {
-	d := &hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Not UTF-8", Detail: fmt.Sprintf("%s: %s.", name, err)}
-	var wrong *textfile.Error
-	shown, likely := textfile.Windows1252(src)
-	if !errors.As(err, &wrong) || !likely || bytes.IndexByte(src, 0) >= 0 {
-		return d
-	}
-	ld.files[name] = &hcl.File{Bytes: []byte(shown)}
-	before, _ := textfile.Windows1252(src[:wrong.Offset])
-	_, size := utf8.DecodeRuneInString(shown[len(before):])
-	d.Detail = strings.ToUpper(wrong.What[:1]) + wrong.What[1:] + "."
-	d.Subject = &hcl.Range{Filename: name, Start: hcl.Pos{Line: wrong.Line, Column: 1, Byte: len(before)},
-		End: hcl.Pos{Line: wrong.Line, Column: 2, Byte: len(before) + size}}
-	return d
+	return text, err == nil
 }
 
 // parseFile checks a file against the limits with the exact scan, and parses it as a whole.
 func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 	ld.files[name] = &hcl.File{Bytes: src}
-	if bytes.IndexByte(src, 0) >= 0 {
-		ld.ev.partial = true
-		ld.errorf("Not a text file",
-			"%s holds zero bytes. A spec is text; is this something else, or was it cut off by a full disk?", name)
-		return nil
-	}
 	isJSON := strings.HasSuffix(name, ".json") || name == ld.opts.extraVarFile && isJSON(src)
 	var exceeded *limitError
 	if isJSON {

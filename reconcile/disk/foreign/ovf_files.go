@@ -44,9 +44,9 @@ func (c Checksum) NewHash() hash.Hash {
 var manifestLine = lazy.Regexp(`(?im)^SHA(?:2?-)?(1|256|512)\s*\((.+)\)\s*=\s*([0-9a-f]+)\s*$`)
 
 // parseManifest returns the checksums of a .mf file by name.
-func parseManifest(text []byte) map[string]Checksum {
+func parseManifest(text string) map[string]Checksum {
 	sums := map[string]Checksum{}
-	for _, m := range manifestLine().FindAllStringSubmatch(decodeText(text), -1) {
+	for _, m := range manifestLine().FindAllStringSubmatch(text, -1) {
 		sums[path.Clean(m[2])] = Checksum{m[1], strings.ToLower(m[3])}
 	}
 	return sums
@@ -54,7 +54,11 @@ func parseManifest(text []byte) map[string]Checksum {
 
 // Locate finds the files of the disks, and gives them the checksums of the manifest, which may be nil.
 func (a *Appliance) Locate(find Files, manifest []byte) error {
-	sums := parseManifest(manifest)
+	text, err := readText(manifest)
+	if err != nil {
+		return fmt.Errorf("its manifest: %w", err)
+	}
+	sums := parseManifest(text)
 	for i := range a.Disks {
 		d := &a.Disks[i]
 		if d.Name == "" {

@@ -91,8 +91,10 @@ var descriptions = map[string]struct{ document, want string }{
 	"oVirt":               {oVirt, "system:qcow2 g/data:raw uefi secure"},
 	"BOM":                 {"\ufeff" + twoDisks(bFirst), "b.vmdk:vmdk a.vmdk:vmdk"},
 	"UTF-16":              {inUTF16("\ufeff"+twoDisks(bFirst), little), "b.vmdk:vmdk a.vmdk:vmdk"},
-	"UTF-16BE":            {inUTF16(twoDisks(bFirst), big), "b.vmdk:vmdk a.vmdk:vmdk"},
-	"Latin-1":             {twoDisks("<Info>\xe4</Info>"), "a.vmdk:vmdk b.vmdk:vmdk"},
+	"UTF-16BE":            {inUTF16("\ufeff"+twoDisks(bFirst), big), "b.vmdk:vmdk a.vmdk:vmdk"},
+	"bare UTF-16":         {inUTF16(twoDisks(bFirst), big), "isn't UTF-8"},
+	"padded":              {twoDisks(bFirst) + "\x00\x00", "b.vmdk:vmdk a.vmdk:vmdk"},
+	"Latin-1":             {twoDisks("<Info>\xe4</Info>"), "isn't UTF-8"},
 	"delta": {strings.Replace(twoDisks(""), `"b" `, `"b" ovf:parentRef="a" `, 1),
 		"holds only the changes"},
 	"two machines": {twoDisks("<VirtualSystem/>"), "describes 2 machines"},
@@ -166,7 +168,7 @@ func TestNamesFollowTheEncodingOfTheirFile(t *testing.T) {
 	}
 	for name, descriptor := range map[string]string{
 		"位.vmdk":    "#\nencoding=\"GBK\"\nRW 8 SPARSE \"\xce\xbb-s001.vmdk\"",
-		"Büro.vmdk": "#\nRW 8 SPARSE \"B\xfcro-s001.vmdk\"",
+		"Büro.vmdk": "#\nencoding=\"windows-1252\"\nRW 8 SPARSE \"B\xfcro-s001.vmdk\"",
 	} {
 		_, err := SplitVMDK(name, descriptor, func(string) (Member, error) { return Member{}, nil })
 		if err != nil || !IsSplit(descriptor) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/internal/qcow2"
+	"github.com/novaplan/novaplan/internal/textfile"
 )
 
 // These are offsets of the UUIDs in the header of a VDI.
@@ -26,7 +27,7 @@ func ParentName(r *io.SectionReader) string {
 		return string(name)
 	case bytes.HasPrefix(head, []byte("KDMV")), head[0] == '#':
 		if m := parentHint().FindSubmatch(head); m != nil {
-			return decode(string(m[1]), encodingOf(string(head)))
+			return string(textfile.ToUTF8(m[1], encodingOf(head)))
 		}
 	}
 	return ""

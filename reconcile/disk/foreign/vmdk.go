@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/internal/lazy"
+	"github.com/novaplan/novaplan/internal/textfile"
 )
 
 // These are offsets, flags and limits of a sparse extent's little-endian header, whose sizes count sectors; see
@@ -130,23 +131,14 @@ func checkGrains(r *io.SectionReader, head []byte) error {
 type extent struct{ sectors, kind, file, offset string }
 
 var (
-	extentLine   = lazy.Regexp(`^(?:RW|RDONLY|NOACCESS)\s+(\S*)\s*(\S*)\s*(?:"([^"]*)")?\s*(\S*)`)
-	parentLine   = lazy.Regexp(`^parentCID\s*=\s*"?(\w*)`)
-	encodingLine = lazy.Regexp(`(?m)^\s*encoding\s*=\s*"?([\w-]+)`)
+	extentLine = lazy.Regexp(`^(?:RW|RDONLY|NOACCESS)\s+(\S*)\s*(\S*)\s*(?:"([^"]*)")?\s*(\S*)`)
+	parentLine = lazy.Regexp(`^parentCID\s*=\s*"?(\w*)`)
 )
-
-// encodingOf returns the encoding that a descriptor names, or "".
-func encodingOf(descriptor string) string {
-	if m := encodingLine().FindStringSubmatch(descriptor); m != nil {
-		return m[1]
-	}
-	return ""
-}
 
 // parseDescriptor returns the extents of a disk that has no parent.
 func parseDescriptor(text string) (extents []extent, err error) {
 	text, _, _ = strings.Cut(text, "\x00")
-	encoding := encodingOf(text)
+	declared := encodingOf([]byte(text))
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		parent := parentLine().FindStringSubmatch(line)
@@ -154,7 +146,7 @@ func parseDescriptor(text string) (extents []extent, err error) {
 			return nil, hasParent(mergeSnapshots)
 		}
 		if m := extentLine().FindStringSubmatch(line); m != nil {
-			extents = append(extents, extent{m[1], m[2], decode(m[3], encoding), m[4]})
+			extents = append(extents, extent{m[1], m[2], string(textfile.ToUTF8([]byte(m[3]), declared)), m[4]})
 		}
 	}
 	return extents, nil

@@ -8,9 +8,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
 
 	"github.com/novaplan/novaplan/internal/lazy"
+	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,13 +29,12 @@ func parseSettings(document []byte) (vmx, error) {
 	if len(document) > MaxDescription {
 		return nil, fmt.Errorf("it is larger than the limit of %d MiB", MaxDescription>>20)
 	}
-	text := string(document)
-	hasBOM := strings.HasPrefix(text, "\ufeff")
-	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
-		text, hasBOM = decodeText(document), true
+	if _, err := readText(document); err != nil {
+		return nil, err
 	}
-	v, number := vmx{}, 0
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	// Each value is decoded by itself, because its escapes may stand for a part of a character.
+	v, number, declared := vmx{}, 0, encodingOf(document)
+	for line := range strings.Lines(string(textfile.ToUTF8(document, encoding.Nop))) {
 		number++
 		if line = strings.Trim(line, " \t\r\n\x00"); line == "" || line[0] == '#' {
 			continue
@@ -52,17 +53,7 @@ func parseSettings(document []byte) (vmx, error) {
 			b, _ := hex.DecodeString(escape[1:]) // The pattern has checked it.
 			return string(b)
 		})
-		v[strings.ToLower(strings.TrimSpace(key))] = value
-	}
-	encoding := strings.TrimSpace(v[".encoding"])
-	if hasBOM {
-		encoding = ""
-	} else if encoding != "" && findEncoding(encoding) == nil && !utf8.Valid(document) {
-		return nil, fmt.Errorf(`its encoding %.40q is unknown: convert it with iconv, and write .encoding = "UTF-8"`,
-			encoding)
-	}
-	for key, value := range v {
-		v[key] = strings.TrimSpace(decode(value, encoding))
+		v[strings.ToLower(strings.TrimSpace(key))] = strings.TrimSpace(string(textfile.ToUTF8([]byte(value), declared)))
 	}
 	return v, nil
 }

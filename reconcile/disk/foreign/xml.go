@@ -1,16 +1,11 @@
 package foreign
 
 import (
-	"bytes"
-	"encoding/binary"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf16"
-
-	"github.com/novaplan/novaplan/internal/lazy"
 )
 
 // The limits of a description. VMware's have tens of kilobytes and are six levels deep.
@@ -33,7 +28,11 @@ func parseXML(document []byte) (*node, error) {
 	if len(document) > MaxDescription {
 		return nil, fmt.Errorf("it is larger than the limit of %d MiB", MaxDescription>>20)
 	}
-	d := xml.NewDecoder(strings.NewReader(decodeText(document)))
+	text, err := readText(document)
+	if err != nil {
+		return nil, err
+	}
+	d := xml.NewDecoder(strings.NewReader(text))
 	d.CharsetReader = func(_ string, decoded io.Reader) (io.Reader, error) { return decoded, nil }
 	var open []*node
 	for count := 0; ; {
@@ -64,30 +63,6 @@ func parseXML(document []byte) (*node, error) {
 			open = open[:len(open)-1]
 		}
 	}
-}
-
-var declaredEncoding = lazy.Regexp(`^<\?xml[^>]*\sencoding\s*=\s*["']([\w-]+)`)
-
-// decodeText returns a text in UTF-8 and without its byte-order mark. It knows UTF-16, and what XML declares.
-func decodeText(b []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(b, []byte("\xff\xfe")), bytes.HasPrefix(b, []byte("<\x00")):
-		order = little
-	case bytes.HasPrefix(b, []byte("\xfe\xff")), bytes.HasPrefix(b, []byte("\x00<")):
-		order = big
-	default:
-		var encoding string
-		if m := declaredEncoding().FindSubmatch(b); m != nil {
-			encoding = string(m[1])
-		}
-		return decode(strings.TrimPrefix(string(b), "\ufeff"), encoding)
-	}
-	var units []uint16
-	for ; len(b) >= 2; b = b[2:] {
-		units = append(units, order.Uint16(b))
-	}
-	return strings.TrimPrefix(string(utf16.Decode(units)), "\ufeff")
 }
 
 // attr returns the value of an attribute, or "".

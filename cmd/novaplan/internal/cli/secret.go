@@ -71,6 +71,9 @@ func (c *Context) readHidden(ctx context.Context, question string) (string, erro
 			return "", fmt.Errorf("read standard input: %w", err)
 		}
 	}
-	text, _, _ := textfile.Decode(data) // Text in an unknown encoding counts as none.
+	text, _, err := textfile.Decode(data)
+	if err != nil {
+		return "", fmt.Errorf("standard input: %w", err)
+	}
 	return string(text), nil
 }

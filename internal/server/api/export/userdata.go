@@ -68,7 +68,7 @@ func (f *Folder) openUserData(in *spec.Instance) (data userData, err error) {
 		return data, nil
 	}
 	data.expression = "file(" + hcltext.Quote(path) + ")"
-	if strings.ContainsAny(text, "\r\x00\ufeff") { // The function file would take these out, or guess an encoding.
+	if strings.ContainsAny(text, "\r\x00\ufeff") { // The function file would take these out, or refuse them.
 		data.expression = "base64decode(filebase64(" + hcltext.Quote(path) + "))"
 	}
 	data.sealed, err = f.secrets.Seal(text)
