@@ -3,7 +3,7 @@
 //
 // Loading has four stages. First the files are scanned against the limits (scan.go), because the HCL parser recurses
 // and can't be interrupted. Then they are parsed, and their top-level blocks are collected (collect.go); after a syntax
-// error, corrector.go recovers the intended text. Next the blocks are evaluated on demand, in dependency order
+// error, syntax.go looks for a common mistake. Next the blocks are evaluated on demand, in dependency order
 // (eval_folder.go, eval.go). An attribute is evaluated once per block, or once per element if it refers to count or
 // each (table.go). Finally the rules that span blocks are checked (check_folder.go).
 //

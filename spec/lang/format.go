@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
-	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/hclwrite"
 	"github.com/rogpeppe/go-internal/diff"
 
@@ -43,16 +42,14 @@ func formatSource(name string, src []byte) (out, shown []byte, diags hcl.Diagnos
 	if exceeded := scanExact(text, lim); exceeded != nil {
 		return refuse("Limit exceeded", "%s", exceeded)
 	}
-	if file, diags := hclsyntax.ParseConfig(text, name, hcl.InitialPos); diags.HasErrors() {
-		cr := correctSyntax(name, text, file, diags, lim)
-		if shown = cr.source(); cr.diags.HasErrors() {
-			for _, d := range cr.diags {
-				if strings.HasSuffix(name, ".npvars") && d.Subject != nil && d.Subject.Start.Byte <= len(shown) {
-					hideLine(d, shown)
-				}
+	file, diags := nativeParser{name: name, lim: lim}.parse(text)
+	if shown = file.Bytes; diags.HasErrors() {
+		for _, d := range diags {
+			if strings.HasSuffix(name, ".npvars") && d.Subject != nil && d.Subject.Start.Byte <= len(shown) {
+				hideLine(d, shown)
 			}
-			return nil, shown, cr.diags
 		}
+		return nil, shown, diags
 	}
 	after := hclwrite.Format(shown)
 	if bytes.Equal(after, text) {

@@ -76,11 +76,10 @@ type loader struct {
 	ev         *evaluator
 	files      map[string]*hcl.File
 	saved      map[string][]byte
-	correctors map[string]*corrector // files with syntax errors
-	specNames  []string              // spec files
-	varNames   []string              // automatic variable files
-	misnamed   []*misnamedFile       // files whose names resemble those of spec or variable files
-	trialLoads int                   // extra evaluations made with misnamed variable files
+	specNames  []string        // spec files
+	varNames   []string        // automatic variable files
+	misnamed   []*misnamedFile // files whose names resemble those of spec or variable files
+	trialLoads int             // extra evaluations made with misnamed variable files
 	totalBytes int
 	blocks     *topLevelBlocks
 	sources    map[string]*moduleSource // by folder
@@ -112,7 +111,7 @@ func newLoader(ctx context.Context, dir string, opts Options) *loader {
 	}
 	ld := &loader{
 		opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{},
-		correctors: map[string]*corrector{}, sources: map[string]*moduleSource{}, checkouts: map[string]string{},
+		sources: map[string]*moduleSource{}, checkouts: map[string]string{},
 	}
 	ld.ev = newEvaluator(ctx, abs, opts)
 	ld.ev.files, ld.blocks = ld.files, ld.ev.top
@@ -145,7 +144,7 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 			Detail: fmt.Sprintf("The folder wasn't read to its end: %s.", err),
 		})
 	}
-	diags := ld.relocateDiagnostics(ld.ev.diags)
+	diags := ld.ev.diags
 	ld.hideGivenValues(diags, in)
 	sortDiagnostics(diags)
 	return f, diags
@@ -330,24 +329,16 @@ func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 	}
 	var f *hcl.File
 	var diags hcl.Diagnostics
-	if isJSON {
-		f, diags = json.Parse(src, name)
-	} else {
-		f, diags = hclsyntax.ParseConfig(src, name, hcl.InitialPos)
-	}
-	whole := !diags.HasErrors()
-	if isJSON && !whole {
+	if !isJSON {
+		f, diags = nativeParser{name: name, lim: ld.ev.lim}.parse(src)
+		src, ld.files[name] = f.Bytes, &hcl.File{Bytes: f.Bytes}
+	} else if f, diags = json.Parse(src, name); diags.HasErrors() {
 		f, diags = locateJSONMistake(name, src, f, diags)
-	} else if !whole {
-		cr := correctSyntax(name, src, f, diags, ld.ev.lim)
-		whole = cr.complete
-		src, f, diags = cr.source(), cr.file, cr.diags
-		ld.files[name], ld.correctors[name] = &hcl.File{Bytes: src}, cr
 	}
 	for _, d := range diags {
 		ld.ev.add(d)
 	}
-	ld.ev.partial = ld.ev.partial || !whole
+	ld.ev.partial = ld.ev.partial || diags.HasErrors()
 	if f == nil || f.Body == nil {
 		return nil
 	}
@@ -360,14 +351,6 @@ func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 	f.Bytes = src
 	ld.files[name] = f
 	return f
-}
-
-// relocateDiagnostics maps the diagnostics of corrected files back to positions in the text as written.
-func (ld *loader) relocateDiagnostics(diags hcl.Diagnostics) hcl.Diagnostics {
-	for _, name := range sortedKeys(ld.correctors) {
-		diags = ld.correctors[name].relocate(diags)
-	}
-	return diags
 }
 
 func (ld *loader) reportLimit(name string, src []byte, exceeded *limitError) {

@@ -4,10 +4,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
-	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// Parse parses native-syntax text that isn't a spec, such as a server's configuration, with the same error recovery as
+// Parse parses native-syntax text that isn't a spec, such as a server's configuration, in the same way as
 // spec files: invisible characters are ignored, and mistakes come with advice. The returned file can be used for
 // snippets even after an error.
 func Parse(name string, src []byte) (*hcl.File, hcl.Diagnostics) {
@@ -20,17 +19,11 @@ func Parse(name string, src []byte) (*hcl.File, hcl.Diagnostics) {
 			{Severity: hcl.DiagError, Summary: "Limit exceeded", Detail: exceeded.Error() + ".", Subject: &at},
 		}
 	}
-	file, diags := hclsyntax.ParseConfig(src, name, hcl.InitialPos)
-	if !diags.HasErrors() {
-		return file, diags
+	file, diags := nativeParser{name: name, lim: lim, noVariables: true}.parse(src)
+	if diags.HasErrors() {
+		return &hcl.File{Bytes: file.Bytes}, diags
 	}
-	cr := newCorrector(name, src, file, diags, lim)
-	cr.noVariables = true
-	cr.run()
-	if cr.file == nil || cr.diags.HasErrors() {
-		return &hcl.File{Bytes: cr.source()}, cr.diags
-	}
-	return &hcl.File{Body: cr.file.Body, Bytes: cr.source()}, cr.diags
+	return file, diags
 }
 
 // ParseDuration parses a duration in the syntax of specs: "30s", "1d12h". Its errors suggest a correction.

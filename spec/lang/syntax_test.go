@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/hashicorp/hcl/v2"
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
-const correctorHead = `host "kvm1" { uri = "sim://kvm1" }
+const syntaxHead = `host "kvm1" { uri = "sim://kvm1" }
 flavor "small" {
   vcpus = 2
   ram   = "4GiB"
@@ -32,7 +31,7 @@ network "lan" {
 
 // webInstance is an instance with some more lines.
 func webInstance(lines string) string {
-	return correctorHead + "instance \"web\" {\n  flavor = flavor.small\n  image = image.debian\n" + lines + "\n}\n"
+	return syntaxHead + "instance \"web\" {\n  flavor = flavor.small\n  image = image.debian\n" + lines + "\n}\n"
 }
 
 // Invisible characters don't change the spec.
@@ -201,22 +200,18 @@ func TestCommonSyntaxMistakes(t *testing.T) {
 	}
 }
 
-// Errors after a corrected mistake are still reported, at their original positions.
-func TestCorrectionsHideNoErrors(t *testing.T) {
-	f, diags := load(t,
-		map[string]string{"a.np.hcl": webInstance("  trash_retention = 1d12h\n  user_data = << EOT\n#!/bin/sh\nEOT\n" +
-			"  nam = 'x'\n  state = \"of\"\n  zone = zone.a")}, Options{})
+// A mistake in the syntax causes no errors in the files that refer to its blocks, and hides none of theirs.
+func TestMistakesAreReportedTogether(t *testing.T) {
+	f, diags := load(t, map[string]string{
+		"a.np.hcl": syntaxHead + "volume \"a\" {\n  size = 4GiB\n}\n",
+		"b.np.hcl": strings.TrimPrefix(webInstance("  nam = \"x\"\n  state = \"of\""), syntaxHead),
+	}, Options{})
 	got := diagnosticsText(f, diags)
-	for _, want := range []string{
-		`"1d12h"`, "<<EOT", `write "x"`, "Invalid value for state", "25:   state = \"of\"\n                 ^^^^",
-		"Unknown zone",
-	} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%s is missing:\n%s", want, got)
+	wants := []string{`"4GiB"`, "Did you mean name?", "Invalid value for state"}
+	for _, want := range wants {
+		if !strings.Contains(got, want) || len(diags) != len(wants) {
+			t.Fatalf("want %d diagnostics, one with %s:\n%s", len(wants), want, got)
 		}
-	}
-	if len(diags) != 5 {
-		t.Errorf("%d diagnostics:\n%s", len(diags), got)
 	}
 }
 
@@ -258,15 +253,14 @@ func TestDurations(t *testing.T) {
 func TestCarriageReturnInHeredoc(t *testing.T) {
 	for _, text := range []string{"\ra", "a\rb\rc", "a\r\r"} {
 		src := []byte("a = <<EOT\n" + text + "\nEOT\n")
-		m := correctSyntax("a", src, nil, hcl.Diagnostics{{Severity: hcl.DiagError}}, Limits{}.withDefaults())
-		if len(m.diags) != 1 || !strings.Contains(m.diags[0].Detail, "carriage return") {
-			t.Errorf("%q: got %v", text, m.diags)
+		if _, diags := Parse("a", src); len(diags) != 1 || !strings.Contains(diags[0].Detail, "carriage return") {
+			t.Errorf("%q: got %v", text, diags)
 		}
 	}
 }
 
-// However broken a source is, correction ends, and its diagnostics lie in the text that is shown.
-func TestCorrectingArbitraryInput(t *testing.T) {
+// However broken a source is, parsing ends, and its diagnostics lie in the text that is shown.
+func TestHintsForArbitraryInput(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	pieces := []string{
 		"a", " = ", "1", "4GiB", "'", "\"", "“", "”", "`", "\n", "\n", "<<EOT", "<<", "<<-'E'", "EOT", "E", "${", "}",
@@ -275,13 +269,10 @@ func TestCorrectingArbitraryInput(t *testing.T) {
 	}
 	property.Check(t, func(t *rapid.T) {
 		src := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 40).Draw(t, "source"), "")
-		m := correctSyntax("a", []byte(src), nil, hcl.Diagnostics{{Severity: hcl.DiagError}}, Limits{}.withDefaults())
-		if len(m.text) != len(m.corrected) {
-			t.Fatal("a correction changed the number of lines")
-		}
-		for _, d := range m.diags {
-			if d.Subject != nil && (d.Subject.Start.Byte < 0 || d.Subject.End.Byte > len(m.source())+1) {
-				t.Fatalf("%v lies outside of %d bytes", d, len(m.source()))
+		file, diags := Parse("a", []byte(src))
+		for _, d := range diags {
+			if d.Subject != nil && (d.Subject.Start.Byte < 0 || d.Subject.End.Byte > len(file.Bytes)+1) {
+				t.Fatalf("%v lies outside of %d bytes", d, len(file.Bytes))
 			}
 		}
 	})
