@@ -7,6 +7,16 @@ import (
 	"time"
 )
 
+func TestPaceTakesWritesOfManySeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		n, err := Pace(t.Context(), io.Discard, func() int64 { return 1000 }).Write(make([]byte, 4500))
+		if took := time.Since(begun); n != 4500 || err != nil || took != 4500*time.Millisecond {
+			t.Errorf("%d bytes in %s: %v", n, took, err)
+		}
+	})
+}
+
 func TestPaceKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := Pace(t.Context(), io.Discard, func() int64 { return 1000 })

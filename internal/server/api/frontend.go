@@ -39,7 +39,7 @@ func (h *Handler) Mount(f Frontend) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begun := time.Now()
 		c := &call{requestID: "req-" + uuid.NewString(), header: w.Header(), request: r, frontend: true}
-		c.upload = transfer.NewUpload(w, r, &h.throttle)
+		c.upload = transfer.NewUpload(w, r, h.throttle)
 		if r.Method == http.MethodPut && r.Header.Get("Content-Type") == "application/octet-stream" {
 			c.upload.ExpectImage()
 		}

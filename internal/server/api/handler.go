@@ -8,6 +8,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"golang.org/x/time/rate"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
@@ -48,7 +50,7 @@ type Handler struct {
 	chunks   *convert.ChunkCache // nil unless the handler is Shared
 	trials   *budget.Queue
 	uploads  *budget.Queue
-	throttle transfer.Throttle
+	throttle *rate.Limiter
 	requests *requestOperations
 	overview overview.Feeds[scope.Scope]
 	guests   overview.GuestCache
@@ -73,6 +75,7 @@ func New(ports Ports) *Handler {
 		policies: map[string]policy{},
 		requests: newRequestOperations(),
 		routes:   map[string]func() route{},
+		throttle: transfer.NewThrottle(),
 		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
 		visits:   &auth.Buckets{Burst: linkVisitBurst, Every: linkVisitEvery},

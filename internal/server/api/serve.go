@@ -72,7 +72,7 @@ func requestIDOf(ctx context.Context) string { return callOf(ctx).requestID }
 // only that request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	begun := time.Now()
-	c := &call{requestID: chooseRequestID(r), header: w.Header(), upload: transfer.NewUpload(w, r, &h.throttle)}
+	c := &call{requestID: chooseRequestID(r), header: w.Header(), upload: transfer.NewUpload(w, r, h.throttle)}
 	c.request = r
 	defer c.upload.Drain()
 	w.Header().Set(RequestHeader, c.requestID)

@@ -270,8 +270,8 @@ func TestBucketsStayFew(t *testing.T) {
 		}
 		now = now.Add(time.Second)
 	}
-	if len(b.full) > 10 {
-		t.Errorf("%d buckets are kept", len(b.full))
+	if len(b.byKey) > 10 {
+		t.Errorf("%d buckets are kept", len(b.byKey))
 	}
 	if wait, ok := b.Take("99"); ok || wait != 59*time.Second {
 		t.Errorf("the last one gives another: %v, %v", wait, ok)

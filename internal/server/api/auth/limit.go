@@ -2,8 +2,11 @@ package auth
 
 import (
 	"cmp"
+	"math"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // Buckets is a token-bucket rate limiter with one bucket for each key: Burst events at once, and one more every Every.
@@ -14,8 +17,8 @@ type Buckets struct {
 	MaxKeys int              // defaults to 10,000
 	Now     func() time.Time // defaults to time.Now
 
-	mu   sync.Mutex
-	full map[string]time.Time // when each bucket is full again
+	mu    sync.Mutex
+	byKey map[string]*rate.Limiter
 }
 
 // defaultMaxKeys is the default of Buckets.MaxKeys.
@@ -27,11 +30,14 @@ func (b *Buckets) Take(key string) (wait time.Duration, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.now()
-	full, missing := b.refillTimes(key, now)
-	if missing > 0 {
-		return missing, false
+	if wait := b.timeToToken(key, now); wait > 0 {
+		return wait, false
 	}
-	b.put(key, full.Add(b.Every), now)
+	if b.byKey[key] == nil {
+		b.makeRoom(now)
+		b.byKey[key] = rate.NewLimiter(rate.Every(b.Every), b.Burst)
+	}
+	b.byKey[key].ReserveN(now, 1)
 	return 0, true
 }
 
@@ -39,43 +45,37 @@ func (b *Buckets) Take(key string) (wait time.Duration, ok bool) {
 func (b *Buckets) Empty(key string) (wait time.Duration, empty bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, missing := b.refillTimes(key, b.now())
-	return missing, missing > 0
+	wait = b.timeToToken(key, b.now())
+	return wait, wait > 0
 }
 
-// refillTimes returns when the bucket of key will be full, and how long it takes until it has a token.
-func (b *Buckets) refillTimes(key string, now time.Time) (full time.Time, missing time.Duration) {
-	full = b.full[key]
-	if full.Before(now) {
-		full = now
+func (b *Buckets) timeToToken(key string, now time.Time) time.Duration {
+	bucket := b.byKey[key]
+	if bucket == nil {
+		return 0
 	}
-	return full, max(0, full.Sub(now)-time.Duration(b.Burst-1)*b.Every)
+	return max(0, time.Duration((1-bucket.TokensAt(now))*float64(b.Every)).Round(time.Microsecond))
 }
 
-func (b *Buckets) put(key string, full, now time.Time) {
+// makeRoom makes room for one more bucket. It removes the full ones and, if there are none, the fullest.
+func (b *Buckets) makeRoom(now time.Time) {
 	limit := cmp.Or(b.MaxKeys, defaultMaxKeys)
-	if b.full == nil {
-		b.full = map[string]time.Time{}
+	if b.byKey == nil {
+		b.byKey = map[string]*rate.Limiter{}
 	}
-	if _, known := b.full[key]; !known && len(b.full) >= limit {
-		b.evict(now)
+	if len(b.byKey) < limit {
+		return
 	}
-	b.full[key] = full
-}
-
-// evict removes the full buckets and, if that makes no room, the fullest of the others.
-func (b *Buckets) evict(now time.Time) {
-	fullest, at := "", time.Time{}
-	for key, full := range b.full {
-		if !full.After(now) {
-			delete(b.full, key)
-		} else if at.IsZero() || full.Before(at) {
-			fullest, at = key, full
+	fullest, most := "", math.Inf(-1)
+	for key, bucket := range b.byKey {
+		if tokens := bucket.TokensAt(now); tokens >= float64(b.Burst) {
+			delete(b.byKey, key)
+		} else if tokens > most {
+			fullest, most = key, tokens
 		}
 	}
-	limit := cmp.Or(b.MaxKeys, defaultMaxKeys)
-	if len(b.full) >= limit {
-		delete(b.full, fullest)
+	if len(b.byKey) >= limit {
+		delete(b.byKey, fullest)
 	}
 }
 

@@ -1,15 +1,20 @@
 package transfer
 
 import (
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestUploadsShareOneRate(t *testing.T) {
-	var shared Throttle
-	now := time.Now()
-	first, second := shared.pause(now, uploadRate), shared.pause(now, uploadRate)
-	if later := shared.pause(now.Add(time.Hour), uploadRate); second-first != time.Second || later != first {
-		t.Errorf("pauses of %s and %s, and an hour later %s", first, second, later)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		shared, begun := NewThrottle(), time.Now()
+		var uploads sync.WaitGroup
+		uploads.Go(func() { throttle(shared, uploadRate) })
+		uploads.Go(func() { throttle(shared, uploadRate+unthrottled) })
+		if uploads.Wait(); time.Since(begun) != 2*time.Second {
+			t.Errorf("they took %s", time.Since(begun))
+		}
+	})
 }

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
@@ -30,7 +32,7 @@ const (
 type Upload struct {
 	body     io.Reader
 	control  *http.ResponseController
-	throttle *Throttle
+	throttle *rate.Limiter
 
 	mu             sync.Mutex
 	err            error         // the error that ended reading, including io.EOF
@@ -44,7 +46,7 @@ type Upload struct {
 }
 
 // NewUpload wraps the body of r. The caller must call Drain before the handler returns.
-func NewUpload(w http.ResponseWriter, r *http.Request, t *Throttle) *Upload {
+func NewUpload(w http.ResponseWriter, r *http.Request, t *rate.Limiter) *Upload {
 	u := &Upload{
 		body: r.Body, control: http.NewResponseController(w), pieceLimit: PieceWait,
 		limit: uploadWait, left: uploadWait,
@@ -98,7 +100,7 @@ func (u *Upload) nextPiece() {
 	}
 	u.total += int64(u.received)
 	if u.total > unthrottled {
-		time.Sleep(u.throttle.pause(time.Now(), u.received))
+		throttle(u.throttle, u.received)
 		runtime.Gosched() // a machine that is slower than the rate never sleeps above
 	}
 	u.received, u.waited = 0, 0
