@@ -11,6 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,6 +23,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/test/advicetest"
+	"github.com/novaplan/novaplan/internal/test/tooltest"
 )
 
 // operand stands for a value that is known only when the program runs.
@@ -199,6 +201,16 @@ func TestAdviceActsOnTheSameFleet(t *testing.T) {
 		in.cmd, in.args = cmd, cmd.Flags().Args()
 		if got := in.complete(c.advised); got != c.advised+c.added {
 			t.Errorf("%s advises %s, want %s", c.running, got, c.advised+c.added)
+		}
+	}
+}
+
+func TestQuoteSurvivesAShell(t *testing.T) {
+	tooltest.Need(t, "sh")
+	for _, text := range []string{"", "/srv/vms", "my vms", "it's", "$HOME", "a*b", "~", "a\nb", `a\b`, "x?a=1&b=2"} {
+		out, err := exec.Command("sh", "-c", "printf '<%s>' "+advise.Quote(text)).Output()
+		if err != nil || string(out) != "<"+text+">" {
+			t.Errorf("%q arrives as %s: %v", text, out, err)
 		}
 	}
 }

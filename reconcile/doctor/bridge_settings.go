@@ -6,10 +6,10 @@ import (
 	"path"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -43,7 +43,7 @@ func (c *checker) checkBridgeSettings(ctx context.Context, s *spec.Host, libvirt
 			check = newCheck(s, k.name, k.ifNone, k.whyNone+": "+k.harm, k.fix)
 		case err != nil:
 			check = c.unlessUnanswered(err,
-				newCheck(s, k.name, planner.CheckWarning, err.Error(), "cat "+distro.Quote(k.file)))
+				newCheck(s, k.name, planner.CheckWarning, err.Error(), "cat "+advise.Quote(k.file)))
 		case value == "0":
 			check = newCheck(s, k.name, k.ifOff, "off: "+k.harm, k.fix)
 		}
@@ -66,7 +66,7 @@ func bridgeSettings(fleet *spec.Spec, bridges []string) (all []kernelSetting) {
 		all = append(all, kernelSetting{
 			name: "vlan_filtering of " + bridge, file: path.Join("/sys/class/net", bridge, "bridge/vlan_filtering"),
 			harm:  "guests of different VLANs aren't kept apart",
-			fix:   "ip link set " + distro.Quote(bridge) + " type bridge vlan_filtering 1  # and at each boot",
+			fix:   "ip link set " + advise.Quote(bridge) + " type bridge vlan_filtering 1  # and at each boot",
 			ifOff: planner.CheckFailed, ifNone: planner.CheckFailed,
 			whyNone: "it is no Linux bridge, or the kernel lacks CONFIG_BRIDGE_VLAN_FILTERING",
 		})

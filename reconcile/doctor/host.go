@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -34,7 +35,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	if err != nil {
 		return []planner.Check{
 			newCheck(s, "reachable", statusOf(attention.HostSilent), hypervisor.UnreachableReason(err),
-				"virsh -c "+distro.Quote(s.URI)+" version"),
+				"virsh -c "+advise.Quote(s.URI)+" version"),
 		}
 	}
 	if daemons, err := inspect(ctx, c, s, hypervisor.Inspector.ReadDaemons); err == nil {

@@ -8,11 +8,11 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -115,7 +115,7 @@ func loginFix(from, to *spec.Host, uri string) string {
 		edit = "correct peer_uri of " + to.Name
 	}
 	return fmt.Sprintf("let root on %s log in to %s, or %s, until this works as root on %[1]s:\nvirsh -c %[4]s version",
-		from.Name, to.Name, edit, distro.Quote(uri))
+		from.Name, to.Name, edit, advise.Quote(uri))
 }
 
 // routeFix returns the advice for a route that doesn't reach the destination.
@@ -123,7 +123,7 @@ func (c *checker) routeFix(from, to *spec.Host, failure *hypervisor.RouteError) 
 	fix := fmt.Sprintf("on %s: %s\n", to.Name,
 		c.advice(to).OpenPorts(hypervisor.FirstMigrationPort, hypervisor.LastMigrationPort))
 	if _, err := netip.ParseAddr(failure.Via); err != nil {
-		fix += fmt.Sprintf("on %s, see that the name resolves: getent hosts %s\n", from.Name, distro.Quote(failure.Via))
+		fix += fmt.Sprintf("on %s, see that the name resolves: getent hosts %s\n", from.Name, advise.Quote(failure.Via))
 	}
 	if to.InboundAddress != "" {
 		return fmt.Sprintf("see that live_migration_inbound_addr = %q is an address of %s: ip -brief address\n%s",

@@ -6,11 +6,11 @@ import (
 	"path"
 	"slices"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -43,7 +43,7 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		case !slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork): // checkDrivers reports that
 			start := observed.Lapse{Kind: "net", Name: source, Inactive: true}.Fix(s.URI)
 			checks = append(checks, newCheck(s, name, planner.CheckFailed, "libvirt network "+source+" is missing",
-				"virsh -c "+distro.Quote(s.URI)+" net-define FILE && "+start))
+				"virsh -c "+advise.Quote(s.URI)+" net-define FILE && "+start))
 		}
 	}
 	return checks
@@ -83,9 +83,9 @@ func vlanNote(n *spec.Network) string {
 // checkDevice looks for the device of a macvtap network, or for a bridge of Open vSwitch. libvirt can't tell such a
 // bridge from other devices.
 func checkDevice(s *spec.Host, name string, n *spec.Network, device string, devices []string) planner.Check {
-	look, mend := "ip link show "+distro.Quote(device), "ip link show"
+	look, mend := "ip link show "+advise.Quote(device), "ip link show"
 	if n.OpenVSwitch {
-		mend = "ovs-vsctl add-br " + distro.Quote(device)
+		mend = "ovs-vsctl add-br " + advise.Quote(device)
 	}
 	switch {
 	case devices == nil:
@@ -119,7 +119,7 @@ func missingBridge(s *spec.Host, name, bridge string) planner.Check {
 			"the network a bridge of your own", "")
 	}
 	return newCheck(s, name, planner.CheckFailed, "bridge "+bridge+" is missing",
-		"ip link add "+distro.Quote(bridge)+" up type bridge  # add its uplink; novaplan status names unplugged guests")
+		"ip link add "+advise.Quote(bridge)+" up type bridge  # add its uplink; novaplan status names unplugged guests")
 }
 
 // checkUnlistedBridge looks for a bridge that libvirt can't list. The kernel has a directory for the ports of each
@@ -136,7 +136,7 @@ func (c *checker) checkUnlistedBridge(
 	}
 	return c.unlessUnanswered(err,
 		newCheck(s, name, planner.CheckWarning, "libvirt can't tell whether there is a bridge "+bridge,
-			"ip link show "+distro.Quote(bridge)))
+			"ip link show "+advise.Quote(bridge)))
 }
 
 func hasNetwork(have []hypervisor.Network, kind hypervisor.NetworkKind, source string) bool {

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -42,7 +42,7 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 	if names := planner.ForeignDomains(c.State, seen); len(names) > 0 && c.State.ModeOf(s) == spec.ModeDrain {
 		checks = append(checks, newCheck(s, "drain", statusOf(attention.Unreached),
 			"guests that aren't novaplan's stay: "+strings.Join(names, ", "),
-			"virsh -c "+distro.Quote(s.URI)+" list --all"))
+			"virsh -c "+advise.Quote(s.URI)+" list --all"))
 	}
 	return append(checks, c.checkMisplacedGuests(s, seen)...)
 }
@@ -75,7 +75,7 @@ func (c *checker) checkMisplacedGuests(s *spec.Host, seen *observed.Host) []plan
 		checks = append(checks,
 			newCheck(s, "guests", statusOf(attention.Frozen), fmt.Sprintf("%s is %s here and recorded on %s",
 				in.Address, dom.Power, c.hosts.Name(c.State, in.Host)),
-				"novaplan resolve "+distro.Quote(string(in.Address))))
+				"novaplan resolve "+advise.Quote(string(in.Address))))
 	}
 	return checks
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -47,10 +48,10 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Stor
 			newCheck(s, name, unusable, err.Error(), c.advice(s).MendPool(p.Path, hypervisor.PoolBroken)))
 	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
 		return newCheck(s, name, unusable, "the directory is missing: is the share mounted?",
-			"mount "+distro.Quote(p.Path))
+			"mount "+advise.Quote(p.Path))
 	case err != nil:
 		return c.unlessUnanswered(err,
-			newCheck(s, name, unusable, err.Error(), "ls -ld "+distro.Quote(p.Path)))
+			newCheck(s, name, unusable, err.Error(), "ls -ld "+advise.Quote(p.Path)))
 	}
 	return c.judgeSpace(s, p.Path, space, free)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
@@ -56,7 +57,7 @@ func (c *checker) judgePoolAccess(s *spec.Host, dir string, access hypervisor.Po
 		return newCheck(s, name, planner.CheckFailed, "no space left", distro.ShowSpace(dir))
 	case errors.Is(err, hypervisor.ErrNoSpace):
 		return newCheck(s, name, planner.CheckFailed, "no space left",
-			"free blocks or inodes; see df -h --output=avail,iavail "+distro.Quote(dir))
+			"free blocks or inodes; see df -h --output=avail,iavail "+advise.Quote(dir))
 	case err != nil:
 		return c.unlessUnanswered(err, newCheck(s, name, planner.CheckFailed, err.Error(), ""))
 	case access.Exposed:

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -148,7 +148,7 @@ func (t target) describe(members string, f finding) (subject spec.Address, name,
 			"there; all servers also need the same secrets_key", members)
 	case t.Host != nil:
 		return t.Host.Address, "reachable", fmt.Sprintf("give the server's user on %s a route, a key and the host's "+
-			"entry in known_hosts, until this works there:\nvirsh -c %s version", members, distro.Quote(t.Host.URI))
+			"entry in known_hosts, until this works there:\nvirsh -c %s version", members, advise.Quote(t.Host.URI))
 	case t.Bucket != nil:
 		return "controller", string(t.Bucket.Address), fmt.Sprintf("give %s a route to the endpoint, and the "+
 			"same secrets_key as the other servers", members)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -39,7 +39,7 @@ func (c *checker) checkObserved(s *spec.Host) []planner.Check {
 	if seen == nil || seen.Reachable || seen.FailedDriver != "" {
 		return nil
 	}
-	detail, fix := seen.Error, "virsh -c "+distro.Quote(s.URI)+" version"
+	detail, fix := seen.Error, "virsh -c "+advise.Quote(s.URI)+" version"
 	switch advice := hypervisor.Stage(seen.TimedOut).Advice(); {
 	case seen.IsSlow():
 		detail, fix = "it "+seen.Trouble()+": "+detail, advice

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -16,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
 // undoEdits plans to undo what was edited by hand in a guest's definition, and says how to keep it instead. The
@@ -122,9 +122,6 @@ func adviseAttribute(e observed.HandEdit) string {
 
 // formatPatch returns the lines of an xml_patch block.
 func formatPatch(e spec.XMLEdit) []string {
-	quote := func(text string) string {
-		return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(strconv.Quote(text))
-	}
 	path := e.Add + e.Replace + e.Remove + e.Set
 	action := map[string]string{e.Add: "add", e.Replace: "replace", e.Remove: "remove", e.Set: "set"}[path]
 	name, content := "xml", e.XML
@@ -132,12 +129,12 @@ func formatPatch(e spec.XMLEdit) []string {
 		name, content = "value", e.Value
 	}
 	if content == "" {
-		return []string{fmt.Sprintf("  xml_patch { %s = %s }", action, quote(path))}
+		return []string{fmt.Sprintf("  xml_patch { %s = %s }", action, hcltext.Quote(path))}
 	}
 	width := max(len(action), len(name))
 	return []string{
-		"  xml_patch {", fmt.Sprintf("    %-*s = %s", width, action, quote(path)),
-		fmt.Sprintf("    %-*s = %s", width, name, quote(content)), "  }",
+		"  xml_patch {", fmt.Sprintf("    %-*s = %s", width, action, hcltext.Quote(path)),
+		fmt.Sprintf("    %-*s = %s", width, name, hcltext.Quote(content)), "  }",
 	}
 }
 

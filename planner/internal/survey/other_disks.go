@@ -132,7 +132,7 @@ func (w wayOut) merge(o state.OtherDisk) []string {
 		}
 	}
 	return []string{
-		fmt.Sprintf("  mv %s %s  # on %s", shellWord(o.Recorded), shellWord(o.Recorded+".old"), w.host),
+		fmt.Sprintf("  mv %s %s  # on %s", advise.Quote(o.Recorded), advise.Quote(o.Recorded+".old"), w.host),
 		w.virsh("blockcopy", o.Used, o.Recorded, "--format", cmp.Or(o.Format, "qcow2"), "--transient-job", "--pivot",
 			"--wait"),
 	}
@@ -145,16 +145,7 @@ func (w wayOut) virsh(command string, args ...string) string {
 		words = append([]string{"-c", w.uri}, words...)
 	}
 	for i := range words {
-		words[i] = shellWord(words[i])
+		words[i] = advise.Quote(words[i])
 	}
 	return "  virsh " + strings.Join(words, " ")
-}
-
-// shellWord returns text as one word of a POSIX shell. Names of files and domains come from the host.
-func shellWord(text string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@%"
-	if strings.Trim(text, plain) == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

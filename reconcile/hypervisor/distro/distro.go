@@ -73,12 +73,3 @@ func either(first string, others ...string) string {
 	}
 	return first + " (or " + strings.Join(others, ", or ") + ")"
 }
-
-// Quote returns text as one word of a POSIX shell.
-func Quote(text string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@%"
-	if text != "" && strings.Trim(text, plain) == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}

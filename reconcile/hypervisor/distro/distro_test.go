@@ -1,7 +1,6 @@
 package distro
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -9,15 +8,6 @@ import (
 )
 
 // Detection and most advice are tested through doctor, on replayed hosts.
-
-func TestQuoteSurvivesAShell(t *testing.T) {
-	for _, text := range []string{"", "/srv/vms", "my vms", "it's", "$HOME", "a*b", "~", "a\nb", `a\b`, "x?a=1&b=2"} {
-		out, err := exec.Command("sh", "-c", "printf '<%s>' "+Quote(text)).Output()
-		if err != nil || string(out) != "<"+text+">" {
-			t.Errorf("%q arrives as %s: %v", text, out, err)
-		}
-	}
-}
 
 func TestAdvice(t *testing.T) {
 	host := func(family hypervisor.Family, arch string) Host {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -15,14 +16,14 @@ import (
 func (h Host) SetUpLeases(dir string, hostID int) string {
 	write := func(file string, lines ...string) string {
 		for i, line := range lines {
-			lines[i] = Quote(line)
+			lines[i] = advise.Quote(line)
 		}
 		return `printf '%s\n' ` + strings.Join(lines, " ") + " >" + file
 	}
 	const units = "/etc/systemd/system/"
 	commands := []string{
 		h.Install(Sanlock),
-		"mkdir -p " + Quote(dir) + " " + units + "{sanlock,libvirtd,virtqemud}.service.d",
+		"mkdir -p " + advise.Quote(dir) + " " + units + "{sanlock,libvirtd,virtqemud}.service.d",
 		write(units+"sanlock.service.d/leases.conf", "[Unit]", "Wants=wdmd.service", "After=wdmd.service",
 			"[Service]", "ExecStart=", "ExecStart=/usr/sbin/sanlock daemon -w 1 -U root -G root"),
 		write(units+"libvirtd.service.d/leases.conf", "[Unit]", "Wants=sanlock.service", "After=sanlock.service",

@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -17,7 +18,7 @@ func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 	case spec.PoolLogical:
 		return h.mendGroup(path.Base(dir), fault)
 	}
-	dir = Quote(dir)
+	dir = advise.Quote(dir)
 	switch fault {
 	case hypervisor.PoolReadOnly:
 		return `unless dmesg shows disk errors: mount -o remount,rw "$(findmnt -fno TARGET -T ` + dir + `)"; ` +
@@ -44,7 +45,7 @@ func (h Host) MendPool(dir string, fault hypervisor.PoolFault) string {
 func MendCephUser(dir string) string {
 	return "compare user and key in the ceph block with `ceph auth ls`; the user needs the caps " +
 		`mon 'profile rbd, allow command "osd blocklist"' osd ` +
-		Quote("profile rbd pool="+strings.TrimPrefix(dir, spec.RBDPrefix))
+		advise.Quote("profile rbd pool="+strings.TrimPrefix(dir, spec.RBDPrefix))
 }
 
 func (h Host) mendCeph(dir string, fault hypervisor.PoolFault) string {
@@ -61,7 +62,7 @@ func (h Host) mendCeph(dir string, fault hypervisor.PoolFault) string {
 		return "correct pool in the ceph block; if it is right, " + MendCephUser(dir) +
 			", and `ceph osd blocklist ls` must not have the host; " +
 			fmt.Sprintf("for a new pool: ceph osd pool create %[1]s && rbd pool init %[1]s",
-				Quote(strings.TrimPrefix(dir, spec.RBDPrefix)))
+				advise.Quote(strings.TrimPrefix(dir, spec.RBDPrefix)))
 	case hypervisor.PoolSizeless:
 		return "start a manager and the OSDs; `ceph df` must show the cluster's size"
 	}
@@ -75,9 +76,9 @@ func ShowSpace(pool string) string {
 	case spec.PoolRBD:
 		return "ceph df"
 	case spec.PoolLogical:
-		return "vgs " + Quote(path.Base(pool))
+		return "vgs " + advise.Quote(path.Base(pool))
 	}
-	return "df -h " + Quote(pool)
+	return "df -h " + advise.Quote(pool)
 }
 
 // ExportPool returns the advice for an NFS export that both libvirt and QEMU can write to. Root stays squashed, but

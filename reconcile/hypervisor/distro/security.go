@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -63,7 +64,7 @@ func findSELinuxObstacle(dir, label string) *Obstacle {
 	return &Obstacle{
 		Problem: fmt.Sprintf("SELinux labels new disks here %s, and its rules for libvirt expect virt_image_t", kind),
 		Fix: fmt.Sprintf("semanage fcontext -a -t virt_image_t %s && mkdir -p %s && restorecon -R %[2]s",
-			Quote(pattern), Quote(dir)),
+			advise.Quote(pattern), advise.Quote(dir)),
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/observe/discover"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -51,7 +51,7 @@ func describeSilence(h *discover.Host) string {
 	if !errors.Is(h.Err, hypervisor.ErrUnreachable) {
 		return h.Err.Error()
 	}
-	trouble, advice := "doesn't answer", "try virsh -c "+distro.Quote(h.Target.URI)+" version"
+	trouble, advice := "doesn't answer", "try virsh -c "+advise.Quote(h.Target.URI)+" version"
 	if stage := hypervisor.TimedOut(h.Err); stage != "" {
 		advice += fmt.Sprintf(", or allow more time with -host-timeouts %s=DURATION", stage)
 		if hypervisor.SpeakerOf(h.Err) == hypervisor.SpeakerLibvirt {

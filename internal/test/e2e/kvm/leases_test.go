@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/test/labtest"
 	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
@@ -166,7 +167,7 @@ func choresUnderLeases(f fleet) {
 // viaKVM1 runs a command on kvm2, also while that is cut off from the server.
 func (f fleet) viaKVM1(command string) string {
 	f.Helper()
-	return f.on("kvm1", "ssh kvm2 "+distro.Quote(command))
+	return f.on("kvm1", "ssh kvm2 "+advise.Quote(command))
 }
 
 // cutManagement loses all that the server sends to kvm2, until mend is called. The host keeps its storage.
