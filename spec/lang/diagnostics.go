@@ -7,9 +7,10 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
+
+	"github.com/charmbracelet/x/ansi"
 
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/escape"
@@ -74,7 +75,7 @@ func wrapText(text string, width int) string {
 	for _, line := range strings.Split(text, "\n") {
 		current := ""
 		for _, word := range advise.Fields(line) {
-			if current != "" && utf8.RuneCountInString(current)+1+utf8.RuneCountInString(word) > width {
+			if current != "" && ansi.StringWidth(current)+1+ansi.StringWidth(word) > width {
 				out, current = append(out, current), ""
 			}
 			if current != "" {
@@ -135,10 +136,10 @@ type ValueJSON struct {
 	Statement string `json:"statement"`
 }
 
-// columns returns the highlighted columns of the snippet, in characters from 0.
+// columns returns the highlighted columns of the snippet on a terminal, from 0.
 func (s *SnippetJSON) columns() (from, to int) {
-	return utf8.RuneCountInString(s.Code[:s.HighlightStartOffset]),
-		utf8.RuneCountInString(s.Code[:s.HighlightEndOffset])
+	code := strings.ReplaceAll(s.Code, "\t", " ")
+	return ansi.StringWidth(code[:s.HighlightStartOffset]), ansi.StringWidth(code[:s.HighlightEndOffset])
 }
 
 // ToJSON converts diagnostics to Terraform's form.

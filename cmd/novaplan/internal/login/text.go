@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/charmbracelet/x/ansi"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -42,12 +44,12 @@ func (ways Ways) Write(w io.Writer, instances []wire.Instance, tenant, dir strin
 	for i := range instances {
 		if in := &instances[i]; slices.Contains(shown, in) {
 			command, note := ways[spec.Address(in.Address)].command(in, shortName(in, instances, tenant), dir)
-			lines, width = append(lines, [2]string{command, note}), max(width, len(command))
+			lines, width = append(lines, [2]string{command, note}), max(width, ansi.StringWidth(command))
 		}
 	}
 	fmt.Fprintln(w, "\nTo log in:")
 	for _, line := range lines {
-		fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf("  %-*s  %s", width, line[0], line[1]), " "))
+		fmt.Fprintln(w, strings.TrimRight("  "+render.Pad(line[0], width)+"  "+line[1], " "))
 	}
 	if more := total - len(shown); more > 0 {
 		fmt.Fprintf(w, "  and %d more: novaplan status lists them.\n", more)

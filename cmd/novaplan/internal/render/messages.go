@@ -7,6 +7,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/charmbracelet/x/ansi"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/alike"
@@ -163,7 +165,7 @@ func (t *planText) writeUnplaced(all []wire.Unplaced) {
 	}
 	width := 0
 	for _, r := range rows {
-		if n := utf8.RuneCountInString(r.label); n <= maxLabelWidth {
+		if n := ansi.StringWidth(r.label); n <= maxLabelWidth {
 			width = max(width, n)
 		}
 	}
@@ -172,7 +174,7 @@ func (t *planText) writeUnplaced(all []wire.Unplaced) {
 		if r.n > 1 {
 			count = fmt.Sprintf("%d  ", r.n)
 		}
-		t.line("  %-*s  %s%s", width, r.label, count, r.text)
+		t.line("  %s  %s%s", Pad(r.label, width), count, r.text)
 		if r.nearest != "" {
 			t.line("      nearest: %s", r.nearest)
 		}

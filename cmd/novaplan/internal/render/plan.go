@@ -5,7 +5,8 @@ import (
 	"io"
 	"strings"
 	"time"
-	"unicode/utf8"
+
+	"github.com/charmbracelet/x/ansi"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/alike"
@@ -56,11 +57,10 @@ func (t *planText) line(format string, args ...any) {
 func (t *planText) writeRow(s sign, label string, width int, text string) {
 	t.b.WriteString(t.o.Palette.sign(s))
 	t.b.WriteByte(' ')
-	t.b.WriteString(label)
 	if text != "" {
-		t.b.WriteString(strings.Repeat(" ", max(width-utf8.RuneCountInString(label), 0)+2))
-		t.b.WriteString(text)
+		label = Pad(label, width) + gap + text
 	}
+	t.b.WriteString(label)
 	t.b.WriteByte('\n')
 }
 
@@ -72,7 +72,7 @@ func (t *planText) writeChanges() {
 	width := 0
 	for _, g := range all {
 		for _, label := range t.labels(g) {
-			if n := utf8.RuneCountInString(label); n <= maxLabelWidth {
+			if n := ansi.StringWidth(label); n <= maxLabelWidth {
 				width = max(width, n)
 			}
 		}

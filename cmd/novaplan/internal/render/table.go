@@ -5,7 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/charmbracelet/x/ansi"
 
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/escape"
@@ -133,10 +134,7 @@ func (t *Table) line(row []Cell, l layout) string {
 			lines := Fill(advise.Fields(cell.Text), " ", MaxWidth-start)
 			cell.Text = strings.Join(lines, "\n"+strings.Repeat(" ", start))
 		}
-		b.WriteString(cell.painted())
-		if i < len(row)-1 {
-			b.WriteString(strings.Repeat(" ", l.widths[i]-utf8.RuneCountInString(cell.Text)) + gap)
-		}
+		b.WriteString(Pad(cell.painted(), l.widths[i]) + gap)
 		start += l.widths[i] + len(gap)
 	}
 	return strings.TrimRight(b.String(), " ") + "\n"
@@ -166,10 +164,15 @@ func (c Cell) painted() string {
 	return c.Paint(c.Text)
 }
 
-// Fill joins words into lines of at most width characters. A longer word has a line of its own.
+// Pad returns text with as many spaces after it as make it fill some columns of a terminal.
+func Pad(text string, width int) string {
+	return text + strings.Repeat(" ", max(width-ansi.StringWidth(text), 0))
+}
+
+// Fill joins words into lines of at most width columns. A longer word has a line of its own.
 func Fill(words []string, space string, width int) (lines []string) {
 	for _, word := range words {
-		if n := len(lines) - 1; n >= 0 && utf8.RuneCountInString(lines[n]+space+word) <= width {
+		if n := len(lines) - 1; n >= 0 && ansi.StringWidth(lines[n]+space+word) <= width {
 			lines[n] += space + word
 		} else {
 			lines = append(lines, word)
@@ -186,7 +189,7 @@ func (t *Table) widths() []int {
 				widths = append(widths, 0)
 			}
 			if n > 0 && cell.Text != "" {
-				widths[i] = max(widths[i], utf8.RuneCountInString(cell.Text))
+				widths[i] = max(widths[i], ansi.StringWidth(cell.Text))
 			}
 		}
 	}
@@ -195,7 +198,7 @@ func (t *Table) widths() []int {
 	}
 	for i, cell := range t.rows[0] {
 		if widths[i] > 0 {
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell.Text))
+			widths[i] = max(widths[i], ansi.StringWidth(cell.Text))
 		}
 	}
 	return widths

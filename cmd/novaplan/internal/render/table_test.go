@@ -30,3 +30,14 @@ func TestTableFits(t *testing.T) {
 		}
 	}
 }
+
+func TestWideCharactersKeepTheColumns(t *testing.T) {
+	var table Table
+	table.Row("NAME", "HOST")
+	table.Row("日本語", "a")
+	table.Row("e\u0301", "b") // a letter with a combining accent
+	table.Row("plain", "c")
+	if got, want := table.String(), "NAME    HOST\n日本語  a\ne\u0301       b\nplain   c\n"; got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
