@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -10,18 +9,17 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"mime"
-	"mime/quotedprintable"
 	"net"
 	"net/mail"
 	"net/netip"
-	"net/smtp"
 	"net/textproto"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
+
+	gomail "github.com/wneessen/go-mail"
+	"github.com/wneessen/go-mail/smtp"
 
 	"github.com/novaplan/novaplan/internal/lazy"
 )
@@ -52,14 +50,7 @@ func (s *Mail) Send(ctx context.Context, m *Message) error {
 	}
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	c, err := s.greet(limitedConn{raw, io.LimitReader(raw, maxAnswer)})
-	if err == nil && s.Username != "" {
-		err = c.Auth(&login{Mail: s})
-		if answer, ok := errors.AsType[*textproto.Error](err); ok {
-			err = fmt.Errorf("the login of %s was refused with code %d: %s", s.Username, answer.Code, withoutSecrets(
-				answer.Msg, s.Password, toBase64(s.Password), toBase64("\x00"+s.Username+"\x00"+s.Password)))
-		}
-	}
+	c, err := s.open(ctx, limitedConn{raw, io.LimitReader(raw, maxAnswer)})
 	if err == nil {
 		err = s.submit(c, m)
 	}
@@ -70,7 +61,7 @@ func (s *Mail) Send(ctx context.Context, m *Message) error {
 }
 
 // errNoGreeting is how a port looks that expects TLS at once.
-var errNoGreeting = errors.New(`it sent no greeting; if its port begins with TLS, write security = "tls"`)
+var errNoGreeting = errors.New(`it doesn't answer; if its port begins with TLS, write security = "tls"`)
 
 // advise adds the setting of the mail block that may help.
 func (s *Mail) advise(err error) error {
@@ -79,6 +70,8 @@ func (s *Mail) advise(err error) error {
 	}
 	answer, ok := errors.AsType[*textproto.Error](err)
 	switch {
+	case errors.Is(err, gomail.ErrNoSupportedAuthDiscovered):
+		return errors.New("it offers no login by PLAIN, LOGIN or CRAM-MD5; send through a relay that does")
 	case !ok:
 		return adviseOnTLS(err)
 	case answer.Code == 530 && s.Security == PlainText:
@@ -122,36 +115,52 @@ type limitedConn struct {
 
 func (c limitedConn) Read(p []byte) (int, error) { return c.limited.Read(p) }
 
-func (s *Mail) greet(conn net.Conn) (*smtp.Client, error) {
+// open greets the server, begins TLS and logs in. The library doesn't dial itself, because it would neither end a
+// session with its context nor limit what it reads.
+func (s *Mail) open(ctx context.Context, conn net.Conn) (*smtp.Client, error) {
 	host, _, _ := net.SplitHostPort(s.Server)
-	secure := &tls.Config{ServerName: host, RootCAs: s.CAs}
-	if s.Security == ImplicitTLS {
+	self, _ := os.Hostname()
+	secure, policy := &tls.Config{ServerName: host, RootCAs: s.CAs}, gomail.NoTLS
+	switch s.Security {
+	case ImplicitTLS:
 		conn = tls.Client(conn, secure)
+	case StartTLS:
+		policy = gomail.TLSMandatory
 	}
-	c, err := smtp.NewClient(conn, host)
-	if errors.Is(err, net.ErrClosed) && s.Security != ImplicitTLS { // Only the end of Send's context closes it.
-		return nil, errNoGreeting
-	} else if err != nil {
+	options := []gomail.Option{
+		gomail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return conn, nil }),
+		gomail.WithTLSConfig(secure), gomail.WithTLSPolicy(policy), gomail.WithTimeout(24 * time.Hour),
+		gomail.WithHELO(cmp.Or(s.HeloName, heloName(self, conn.LocalAddr()))),
+	}
+	if s.Username != "" { // The configuration allows a login only with TLS.
+		options = append(options, gomail.WithUsername(s.Username), gomail.WithPassword(s.Password),
+			gomail.WithOpportunisticSMTPAuth(gomail.SMTPAuthPlain, gomail.SMTPAuthLogin, gomail.SMTPAuthCramMD5))
+	}
+	client, err := gomail.NewClient(host, options...)
+	if err != nil {
 		return nil, err
 	}
-	self, _ := os.Hostname()
-	if err := c.Hello(cmp.Or(s.HeloName, heloName(self, conn.LocalAddr()))); err != nil || s.Security != StartTLS {
-		return c, err
+	c, err := client.DialToSMTPClientWithContext(ctx)
+	if answer, ok := errors.AsType[*textproto.Error](err); ok && s.Username != "" {
+		return nil, &textproto.Error{Code: answer.Code, Msg: withoutSecrets(
+			answer.Msg, s.Password, toBase64(s.Password), toBase64("\x00"+s.Username+"\x00"+s.Password))}
 	}
-	if offered, _ := c.Extension("STARTTLS"); !offered {
-		return nil, errors.New(`it doesn't offer STARTTLS; for a relay that you trust, write security = "none"`)
+	// Only the end of Send's context closes the connection.
+	if errors.Is(err, net.ErrClosed) && s.Security != ImplicitTLS {
+		return nil, errNoGreeting
 	}
-	return c, c.StartTLS(secure)
+	return c, err
 }
 
-// submit sends the mail. A recipient who is refused for good doesn't keep it from the others.
+// submit sends the mail. A recipient who is refused for good doesn't keep it from the others, as it would with
+// the library's Send.
 func (s *Mail) submit(c *smtp.Client, m *Message) error {
-	if err := c.Mail(s.From.Address); err != nil {
+	if err := c.Mail("<" + s.From.Address + ">"); err != nil {
 		return fmt.Errorf("from %s: %w", s.From.Address, err)
 	}
 	var refused []error
 	for _, to := range s.To {
-		if err := c.Rcpt(to.Address); err != nil {
+		if err := c.Rcpt("<" + to.Address + ">"); err != nil {
 			refused = append(refused, fmt.Errorf("to %s: %w", to.Address, err))
 			answer, ok := errors.AsType[*textproto.Error](err)
 			if !ok || answer.Code < 500 || len(refused) == len(s.To) {
@@ -163,7 +172,7 @@ func (s *Mail) submit(c *smtp.Client, m *Message) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.Write(s.compose(m))
+	_, err = s.compose(m).WriteTo(w)
 	if err = cmp.Or(err, w.Close()); err != nil {
 		return err
 	}
@@ -174,74 +183,14 @@ func (s *Mail) submit(c *smtp.Client, m *Message) error {
 	return nil
 }
 
-func (s *Mail) compose(m *Message) []byte {
-	var to []string
-	for _, a := range s.To {
-		to = append(to, a.String())
-	}
-	title := m.headerTitle()
-	var b bytes.Buffer
-	for _, line := range []string{
-		"From: " + s.From.String(),
-		"To: " + strings.Join(to, ",\r\n "),
-		"Subject: " + strings.ReplaceAll(mime.QEncoding.Encode("utf-8", title), "?= =?", "?=\r\n =?"),
-		"Date: " + m.Timestamp.Format(time.RFC1123Z),
-		"Message-ID: <" + m.ID + s.From.Address[strings.LastIndex(s.From.Address, "@"):] + ">",
-		"Auto-Submitted: auto-generated",
-		"MIME-Version: 1.0",
-		"Content-Type: text/plain; charset=utf-8",
-		"Content-Transfer-Encoding: quoted-printable",
-		"",
-	} {
-		b.WriteString(line + "\r\n")
-	}
-	body := quotedprintable.NewWriter(&b)
-	fmt.Fprintln(body, m.text(math.MaxInt))
-	body.Close()
-	return b.Bytes()
-}
-
-// login authenticates by the first of PLAIN, LOGIN and CRAM-MD5 that the server offers.
-type login struct {
-	*Mail
-	answers []string
-	cram    smtp.Auth
-}
-
-// Start implements smtp.Auth.
-func (l *login) Start(server *smtp.ServerInfo) (string, []byte, error) {
-	offers := func(name string) bool {
-		return slices.ContainsFunc(server.Auth, func(offer string) bool { return strings.EqualFold(offer, name) })
-	}
-	switch {
-	case !server.TLS:
-		return "", nil, errors.New("a password is sent only over TLS")
-	case offers("PLAIN"):
-		return "PLAIN", []byte("\x00" + l.Username + "\x00" + l.Password), nil
-	case offers("LOGIN"):
-		l.answers = []string{l.Username, l.Password}
-		return "LOGIN", nil, nil
-	case offers("CRAM-MD5"):
-		l.cram = smtp.CRAMMD5Auth(l.Username, l.Password)
-		return l.cram.Start(server)
-	case len(server.Auth) == 0:
-		return "", nil, errors.New("it offers no login; if it wants none, leave out username and password_file")
-	}
-	return "", nil, fmt.Errorf("it offers no login by PLAIN, LOGIN or CRAM-MD5, only %s; send through a relay that does",
-		shorten(strings.Join(server.Auth, ", "), maxReason))
-}
-
-// Next implements smtp.Auth.
-func (l *login) Next(challenge []byte, more bool) (answer []byte, err error) {
-	if l.cram != nil {
-		return l.cram.Next(challenge, more)
-	}
-	if !more {
-		return nil, nil
-	}
-	if len(l.answers) == 0 {
-		return nil, errors.New("it asks for more than a name and a password")
-	}
-	answer, l.answers = []byte(l.answers[0]), l.answers[1:]
-	return answer, nil
+func (s *Mail) compose(m *Message) *gomail.Msg {
+	msg := gomail.NewMsg(gomail.WithNoDefaultUserAgent())
+	msg.FromMailAddress(s.From)
+	msg.ToMailAddress(s.To...)
+	msg.Subject(m.headerTitle())
+	msg.SetDateWithValue(m.Timestamp)
+	msg.SetMessageIDWithValue(m.ID + s.From.Address[strings.LastIndex(s.From.Address, "@"):])
+	msg.SetGenHeader("Auto-Submitted", "auto-generated")
+	msg.SetBodyString(gomail.TypeTextPlain, m.text(math.MaxInt)+"\n")
+	return msg
 }
