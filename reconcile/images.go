@@ -64,7 +64,7 @@ func (i Images) ConfigDrive(
 		}
 		drive.NICs = append(drive.NICs, nic)
 	}
-	return i.OpenDrive(drive)
+	return drive.Open()
 }
 
 // ProvisionerOf returns the program that user data is written for, or none if the data can't be opened.

@@ -70,9 +70,9 @@ const (
 	configDrive2Label = "config-2"
 )
 
-// OpenDrive returns the content of a config drive, which has no partition table. Equal inputs give equal
+// Open returns the content of a config drive, which has no partition table. Equal inputs give equal
 // bytes. It returns ErrTooLarge if the user data exceeds spec.MaxUserData.
-func (i *Images) OpenDrive(c ConfigDrive) (*io.SectionReader, error) {
+func (c ConfigDrive) Open() (*io.SectionReader, error) {
 	if len(c.UserData) > spec.MaxUserData {
 		return nil, fmt.Errorf("%w: user data has %d bytes, the limit is %d (64 KiB)",
 			ErrTooLarge, len(c.UserData), spec.MaxUserData)
@@ -89,7 +89,7 @@ func (i *Images) OpenDrive(c ConfigDrive) (*io.SectionReader, error) {
 		return nil, err
 	}
 	if !c.CDROM() {
-		return i.templates.fatDrive(files, label)
+		return fatDrive(files, label)
 	}
 	iso, err := isoDrive(files, label)
 	if err != nil {
@@ -109,9 +109,9 @@ func ignitionDrive(userData []byte) *io.SectionReader {
 	return io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content)))
 }
 
-// Bytes returns the whole drive; see OpenDrive.
+// Bytes returns the whole drive; see Open.
 func (c ConfigDrive) Bytes() ([]byte, error) {
-	drive, err := new(Images).OpenDrive(c)
+	drive, err := c.Open()
 	if err != nil {
 		return nil, err
 	}

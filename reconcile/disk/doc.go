@@ -1,5 +1,5 @@
 // Package disk provides the images, overlays and config drives that domains use. Start with Images.EnsureImage,
-// EnsureVolume and Images.OpenDrive.
+// EnsureVolume and ConfigDrive.Open.
 //
 // Operations name a volume by a Ref. The type of its pool selects the Backend that creates, grows and transfers it.
 //

@@ -17,12 +17,11 @@ const (
 	driveMeta    = 64 << 10  // upper bound for the FATs and directories
 	driveUsed    = 16 << 10  // bytes written to a drive with little user data
 	dirEntrySize = 32        // bytes of an entry in a directory
-
-	labelEntry, folderEntry = 0x08, 0x10 // attributes of an entry
+	folderEntry  = 0x10      // an attribute of an entry
 )
 
-// formatFAT returns a FAT file system with the files.
-func formatFAT(files []driveFile, label string) (*memDisk, error) {
+// fatDrive returns a FAT file system with the files.
+func fatDrive(files []driveFile, label string) (*io.SectionReader, error) {
 	size := int64(driveMeta)
 	for _, f := range files {
 		size += int64(len(f.content))
@@ -54,12 +53,12 @@ func formatFAT(files []driveFile, label string) (*memDisk, error) {
 		}
 	}
 	resetTimestamps(disk.bytes)
-	return disk, nil
+	return disk.reader(), nil
 }
 
 // resetTimestamps sets the times of all directory entries to the FAT epoch, so that equal inputs give equal drives.
 func resetTimestamps(fat []byte) {
-	forEachDirEntry(fat, func(e []byte, _ int) {
+	forEachDirEntry(fat, func(e []byte) {
 		clear(e[13:16]) // time of creation
 		clear(e[22:24]) // time of change
 		for _, date := range []int{16, 18, 24} {
@@ -68,8 +67,8 @@ func resetTimestamps(fat []byte) {
 	})
 }
 
-// forEachDirEntry visits the entries of all directories, each with the offset at which its content starts.
-func forEachDirEntry(fat []byte, visit func(entry []byte, start int)) {
+// forEachDirEntry visits the entries of all directories.
+func forEachDirEntry(fat []byte, visit func(entry []byte)) {
 	u16 := func(at int) int { return int(binary.LittleEndian.Uint16(fat[at:])) }
 	sectorSize, cluster, reserved, fats, entries, fatSectors := u16(11), int(fat[13])*u16(11), u16(14), int(fat[16]),
 		u16(17), u16(22)
@@ -82,7 +81,7 @@ func forEachDirEntry(fat []byte, visit func(entry []byte, start int)) {
 				continue
 			}
 			at := data + (int(binary.LittleEndian.Uint16(e[26:]))-2)*cluster
-			visit(e, at)
+			visit(e)
 			if e[11]&folderEntry != 0 && e[0] != '.' { // each folder of a config drive fits in one cluster
 				walk(fat[at:min(at+cluster, len(fat))])
 			}

@@ -138,8 +138,6 @@ type Image struct {
 type Images struct {
 	Source Source
 	Cache  *Cache
-
-	templates fatTemplates
 }
 
 // EnsureImage makes the image available as a backing file in the pool, and fetches and uploads it only if necessary. It
