@@ -1,7 +1,6 @@
 package lang
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -78,11 +76,10 @@ type loader struct {
 	ev         *evaluator
 	files      map[string]*hcl.File
 	saved      map[string][]byte
-	correctors map[string]*corrector // files with syntax errors
-	specNames  []string              // spec files
-	varNames   []string              // automatic variable files
-	misnamed   []*misnamedFile       // files whose names resemble those of spec or variable files
-	trialLoads int                   // extra evaluations made with misnamed variable files
+	specNames  []string        // spec files
+	varNames   []string        // automatic variable files
+	misnamed   []*misnamedFile // files whose names resemble those of spec or variable files
+	trialLoads int             // extra evaluations made with misnamed variable files
 	totalBytes int
 	blocks     *topLevelBlocks
 	sources    map[string]*moduleSource // by folder
@@ -114,7 +111,7 @@ func newLoader(ctx context.Context, dir string, opts Options) *loader {
 	}
 	ld := &loader{
 		opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{},
-		correctors: map[string]*corrector{}, sources: map[string]*moduleSource{}, checkouts: map[string]string{},
+		sources: map[string]*moduleSource{}, checkouts: map[string]string{},
 	}
 	ld.ev = newEvaluator(ctx, abs, opts)
 	ld.ev.files, ld.blocks = ld.files, ld.ev.top
@@ -147,7 +144,7 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 			Detail: fmt.Sprintf("The folder wasn't read to its end: %s.", err),
 		})
 	}
-	diags := ld.relocateDiagnostics(ld.ev.diags)
+	diags := ld.ev.diags
 	ld.hideGivenValues(diags, in)
 	sortDiagnostics(diags)
 	return f, diags
@@ -306,41 +303,18 @@ func (ld *loader) readText(name, path string, confined bool) ([]byte, bool) {
 		return nil, false
 	}
 	text, _, err := textfile.Decode(src)
-	if err != nil {
+	if wrong, ok := errors.AsType[*textfile.Error](err); ok {
+		at := hcl.Pos{Line: wrong.Line, Column: 1}
 		ld.ev.partial = true
-		ld.ev.add(ld.encodingDiagnostic(name, src, err))
-		return nil, false
+		ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Not UTF-8",
+			Detail: fmt.Sprintf("%s: %s.", name, wrong), Subject: &hcl.Range{Filename: name, Start: at, End: at}})
 	}
-	return text, true
-}
-
-// encodingDiagnostic returns the diagnostic for a file in an unknown encoding. If the file is plausible as
-// Windows-1252, the snippet is shown in that encoding.
-func (ld *loader) encodingDiagnostic(name string, src []byte, err error) *hcl.Diagnostic {
-	d := &hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Not UTF-8", Detail: fmt.Sprintf("%s: %s.", name, err)}
-	var wrong *textfile.Error
-	shown, likely := textfile.Windows1252(src)
-	if !errors.As(err, &wrong) || !likely || bytes.IndexByte(src, 0) >= 0 {
-		return d
-	}
-	ld.files[name] = &hcl.File{Bytes: []byte(shown)}
-	before, _ := textfile.Windows1252(src[:wrong.Offset])
-	_, size := utf8.DecodeRuneInString(shown[len(before):])
-	d.Detail = strings.ToUpper(wrong.What[:1]) + wrong.What[1:] + "."
-	d.Subject = &hcl.Range{Filename: name, Start: hcl.Pos{Line: wrong.Line, Column: 1, Byte: len(before)},
-		End: hcl.Pos{Line: wrong.Line, Column: 2, Byte: len(before) + size}}
-	return d
+	return text, err == nil
 }
 
 // parseFile checks a file against the limits with the exact scan, and parses it as a whole.
 func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 	ld.files[name] = &hcl.File{Bytes: src}
-	if bytes.IndexByte(src, 0) >= 0 {
-		ld.ev.partial = true
-		ld.errorf("Not a text file",
-			"%s holds zero bytes. A spec is text; is this something else, or was it cut off by a full disk?", name)
-		return nil
-	}
 	isJSON := strings.HasSuffix(name, ".json") || name == ld.opts.extraVarFile && isJSON(src)
 	var exceeded *limitError
 	if isJSON {
@@ -355,24 +329,16 @@ func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 	}
 	var f *hcl.File
 	var diags hcl.Diagnostics
-	if isJSON {
-		f, diags = json.Parse(src, name)
-	} else {
-		f, diags = hclsyntax.ParseConfig(src, name, hcl.InitialPos)
-	}
-	whole := !diags.HasErrors()
-	if isJSON && !whole {
+	if !isJSON {
+		f, diags = nativeParser{name: name, lim: ld.ev.lim}.parse(src)
+		src, ld.files[name] = f.Bytes, &hcl.File{Bytes: f.Bytes}
+	} else if f, diags = json.Parse(src, name); diags.HasErrors() {
 		f, diags = locateJSONMistake(name, src, f, diags)
-	} else if !whole {
-		cr := correctSyntax(name, src, f, diags, ld.ev.lim)
-		whole = cr.complete
-		src, f, diags = cr.source(), cr.file, cr.diags
-		ld.files[name], ld.correctors[name] = &hcl.File{Bytes: src}, cr
 	}
 	for _, d := range diags {
 		ld.ev.add(d)
 	}
-	ld.ev.partial = ld.ev.partial || !whole
+	ld.ev.partial = ld.ev.partial || diags.HasErrors()
 	if f == nil || f.Body == nil {
 		return nil
 	}
@@ -385,14 +351,6 @@ func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 	f.Bytes = src
 	ld.files[name] = f
 	return f
-}
-
-// relocateDiagnostics maps the diagnostics of corrected files back to positions in the text as written.
-func (ld *loader) relocateDiagnostics(diags hcl.Diagnostics) hcl.Diagnostics {
-	for _, name := range sortedKeys(ld.correctors) {
-		diags = ld.correctors[name].relocate(diags)
-	}
-	return diags
 }
 
 func (ld *loader) reportLimit(name string, src []byte, exceeded *limitError) {
