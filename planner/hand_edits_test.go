@@ -25,7 +25,7 @@ func TestHandEditIsShownWithBothWays(t *testing.T) {
 	want := []plan.AttributeChange{
 		{Name: "title", Old: titlePatch.XML, New: "(absent)"}, {Name: "maxMemory/@slots", Old: "32", New: "16"},
 	}
-	if len(p.Operations) != 1 || !UndoesEdits(&p.Operations[0]) || !slices.Equal(p.Changes[0].Attributes, want) {
+	if len(p.Operations) != 1 || !plan.UndoesEdits(&p.Operations[0]) || !slices.Equal(p.Changes[0].Attributes, want) {
 		t.Fatalf("got %+v", p.Changes)
 	}
 	for _, advice := range []string{`xml = "<title>$${a}</title>"`, "give it a flavor"} {
@@ -39,7 +39,7 @@ func TestHandEditIsShownWithBothWays(t *testing.T) {
 
 	d.Edits = []observed.HandEdit{titleEdit}
 	p = w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].XMLPatch = []spec.XMLEdit{titlePatch} }), plan.Options{})
-	if len(p.Operations) != 1 || UndoesEdits(&p.Operations[0]) || slices.Contains(codes(p.Warnings), plan.CodeHandEdit) {
+	if len(p.Operations) != 1 || plan.UndoesEdits(&p.Operations[0]) || slices.Contains(codes(p.Warnings), plan.CodeHandEdit) {
 		t.Errorf("with the patch: %+v", p.Changes)
 	}
 

@@ -17,24 +17,15 @@ import (
 
 // correctedScripts has the scripts of the previous release that relied on a result which was wrong, or on something
 // that its manual doesn't show, each with that reason.
-var correctedScripts = map[string]string{
-	"advice_edits":     hiddenFlags,
-	"backup":           hiddenFlags,
-	"backup_elsewhere": hiddenFlags,
-	"backup_offsite":   hiddenFlags,
-	"backup_policy":    hiddenFlags,
-	"backup_volume":    hiddenFlags,
-	"names":            hiddenFlags,
-	"names_shifted":    hiddenFlags,
-	"pool_ceph":        hiddenFlags,
-	"restore_choices":  hiddenFlags,
-	"snapshot":         hiddenFlags,
-	"spellings":        hiddenFlags,
-	"takeover_images":  hiddenFlags,
-	"volume_sources":   hiddenFlags,
-}
+var correctedScripts = map[string]string{"spellings": "it tests spellings that the manual doesn't show"}
 
-const hiddenFlags = "it lists, verifies, scans or deletes with a flag such as backup -list, instead of the subcommand"
+// hiddenFlag matches such a spelling in the other scripts, like backup -list for backup list.
+var hiddenFlag = regexp.MustCompile(`novaplan (backup|snapshot)( [^\n|]*?)? -(list|verify|scan|discard)\b`)
+
+func useSubcommands(script []byte) []byte {
+	script = hiddenFlag.ReplaceAll(script, []byte("novaplan $1 $3$2"))
+	return regexp.MustCompile(`(novaplan \w+) discard\b`).ReplaceAll(script, []byte("$1 delete"))
+}
 
 // TestScriptsOfThePreviousRelease stands in for the programs that people have written against that release. Exit codes,
 // files and JSON must be as they were, and prose may change. Scripts in real time are left out, because they wait for
@@ -55,7 +46,7 @@ func TestScriptsOfThePreviousRelease(t *testing.T) {
 		}
 		script, err := txtar.ParseFile(file)
 		if err == nil {
-			script.Comment = dropChecksOfProse(script.Comment)
+			script.Comment = dropChecksOfProse(useSubcommands(script.Comment))
 			err = os.WriteFile(file, txtar.Format(script), 0o644)
 		}
 		if err != nil {
