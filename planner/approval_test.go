@@ -68,7 +68,8 @@ func TestJudge(t *testing.T) {
 			Policy{}, nil},
 		"mending by starting": {planWith(40, 20, plan.Change{Action: plan.ActStart, Reason: reasonWith(plan.ReasonFoundStopped)}),
 			Policy{}, nil},
-		"restoring": {planWith(40, 20, plan.Change{Action: plan.ActRestore, Reason: reasonWith(plan.ReasonFoundMissing)}),
+		"restoring": {planWith(40, 20,
+			plan.Change{Action: plan.ActRecreateDomain, Reason: reasonWith(plan.ReasonFoundMissing)}),
 			Policy{}, nil},
 		"one termination": {planWith(40, 1, plan.Change{Action: plan.ActTerminate, Interrupts: true}), Policy{},
 			[]string{"1 instance would be terminated"}},
@@ -121,7 +122,8 @@ func TestJudgeIsMonotonous(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	actions := []plan.ChangeAction{
 		plan.ActCreate, plan.ActTerminate, plan.ActMigrateLive, plan.ActMigrateCold, plan.ActEvacuate, plan.ActStart, plan.ActStop, plan.ActRestart,
-		plan.ActUpdate, plan.ActRestore, plan.ActForget, plan.ActMove, plan.ActContinue, plan.ActDetach, plan.ActDeleteVolume,
+		plan.ActUpdate, plan.ActRecreateDomain, plan.ActForget, plan.ActMove, plan.ActContinue, plan.ActDetach,
+		plan.ActDeleteVolume,
 	}
 	reasons := []string{
 		plan.ReasonNew, plan.ReasonRemoved, plan.ReasonHostDrain, plan.ReasonZoneChanged, plan.ReasonFoundStopped, plan.ReasonSettings,

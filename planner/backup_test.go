@@ -24,7 +24,7 @@ func backedUp(t *testing.T) (*testFleet, *spec.Spec) {
 // backups lists what a plan backs up, and why.
 func backups(p *plan.Plan) (all []string) {
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; ch.Action == plan.ActBackup {
+		if ch := &p.Changes[i]; ch.Action == plan.ActScheduledCopy {
 			all = append(all, fmt.Sprintf("%s: %s", ch.Address, ch.Reason.Message))
 		}
 	}
@@ -145,12 +145,12 @@ func TestBackupComesLast(t *testing.T) {
 					s.Hosts[i].Mode = spec.ModeDrain
 				}
 			}
-		}, []state.Action{state.Migrate, state.TakeSnapshot}},
+		}, []state.Action{state.Migrate, state.SnapshotOrBackup}},
 		"another image": {func(_ *testFleet, s *spec.Spec) {
 			s.Images = append(slices.Clone(s.Images),
 				spec.Image{Address: "image.j", Name: "j", Location: "/j", Format: "qcow2"})
 			s.Instances[0].Image = "image.j"
-		}, []state.Action{state.TakeSnapshot, state.Rebuild}},
+		}, []state.Action{state.SnapshotOrBackup, state.RebuildOrRestore}},
 	} {
 		w, s := backedUp(t)
 		w.passed += 24 * time.Hour

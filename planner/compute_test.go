@@ -188,7 +188,7 @@ func (w *testFleet) applyToHosts(op *state.Operation, before *state.Instance) {
 		if d := w.domain(before); d != nil {
 			d.Cluster, d.Address = "", ""
 		}
-	case state.Create, state.RestoreDomain:
+	case state.Create, state.RecreateDomain:
 		power := observed.PowerRunning
 		if in.Stopped {
 			power = observed.PowerOff

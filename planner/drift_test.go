@@ -115,7 +115,8 @@ func TestMissingDomainIsRestored(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	w.drop(in.Host, in.UUID)
 	p := w.replan()
-	if len(p.Operations) != 1 || p.Operations[0].Action != state.RestoreDomain || p.Changes[0].Action != plan.ActRestore {
+	if len(p.Operations) != 1 || p.Operations[0].Action != state.RecreateDomain ||
+		p.Changes[0].Action != plan.ActRecreateDomain {
 		t.Fatalf("%+v", p)
 	}
 	// With disks on shared storage, the guest may be running on the unreachable host.
@@ -125,7 +126,7 @@ func TestMissingDomainIsRestored(t *testing.T) {
 	}
 	before := w.st
 	w.must(state.Command{Survey: &state.Survey{Gone: []spec.Address{"host.h2"}}})
-	if p = w.replan(); len(p.Operations) != 1 || p.Operations[0].Action != state.RestoreDomain {
+	if p = w.replan(); len(p.Operations) != 1 || p.Operations[0].Action != state.RecreateDomain {
 		t.Errorf("beside a host that is gone: %+v", p)
 	}
 	w.st, w.obs.Hosts["host.h2"].Reachable = before, true

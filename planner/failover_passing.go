@@ -97,7 +97,7 @@ func findUnabsorbed(st state.State, obs *observed.Fleet) []string {
 func markWork(st state.State, all []plan.Failover) {
 	isWorkedOn := map[spec.Address]bool{}
 	for op := range st.Open() {
-		isWorkedOn[op.Instance] = isWorkedOn[op.Instance] || !op.MakesBackup()
+		isWorkedOn[op.Instance] = isWorkedOn[op.Instance] || !op.IsScheduledCopy()
 	}
 	for _, f := range all {
 		for k, g := range f.Guests {

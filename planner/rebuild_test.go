@@ -75,7 +75,7 @@ func TestRebuild(t *testing.T) {
 			p := Compute(st, w.obs, testTime, plan.Options{Asks: c.asks})
 			got := ""
 			for _, op := range p.Operations {
-				if op.Action != state.Rebuild {
+				if op.Action != state.RebuildOrRestore {
 					continue // separate operations start and resume it
 				}
 				line := p.Changes[slices.IndexFunc(p.Changes, func(ch plan.Change) bool { return ch.Action == plan.ActRebuild })]

@@ -27,7 +27,7 @@ func TestSnapshotComesFirst(t *testing.T) {
 		copied.Image = "snapshot.last"
 		s.Instances = []spec.Instance{copied}
 	}), plan.Options{})
-	if len(p.Errors) > 0 || len(p.Operations) != 3 || p.Operations[0].Action != state.TakeSnapshot {
+	if len(p.Errors) > 0 || len(p.Operations) != 3 || p.Operations[0].Action != state.SnapshotOrBackup {
 		t.Fatalf("operations %+v, errors %+v", p.Operations, p.Errors)
 	}
 	for _, op := range p.Operations[1:] {

@@ -105,7 +105,7 @@ func TestGuestOnAKernelNameRebootsButIsNotRepaired(t *testing.T) {
 		f.checkPowerOf(def, hypervisor.PowerOff)
 		f.must(h.UndefineDomain(t.Context(), def.UUID))
 		f.apply()
-		if op := f.lastOperation(state.RestoreDomain); f.runningTotal() > 0 || !strings.Contains(op.Error, "/dev/sdb") {
+		if op := f.lastOperation(state.RecreateDomain); f.runningTotal() > 0 || !strings.Contains(op.Error, "/dev/sdb") {
 			t.Errorf("its lost domain came back: %+v", op)
 		}
 	})

@@ -111,11 +111,11 @@ func TestRestoreOfDamagedBackup(t *testing.T) {
 		f.must(os.WriteFile(filepath.Join(f.opts.Backups.Root, "daily", backup.DiskFile(all[0].ID, 1)), nil, 0o600))
 		f.do(restoreLatest)
 		if now, _ := f.vm(0); !slices.Equal(now.Disks, before.Disks) || f.runningTotal() != 1 ||
-			!strings.Contains(f.lastOperation(state.Rebuild).Error, "damaged") {
+			!strings.Contains(f.lastOperation(state.RebuildOrRestore).Error, "damaged") {
 			t.Errorf("after a restore that must fail:\n%s", f.dump())
 		}
 		f.do(restoreLatest)
-		if op := f.lastOperation(state.Rebuild); op.Phase != state.Done || op.Backup.IDs[0] != all[1].ID ||
+		if op := f.lastOperation(state.RebuildOrRestore); op.Phase != state.Done || op.Backup.IDs[0] != all[1].ID ||
 			f.rec.State().Trash.Len() != 2 {
 			t.Errorf("after the second restore:\n%s", f.dump())
 		}

@@ -79,7 +79,7 @@ func TestOutageOfBucketKeepsItsCopiesAndPrunesTheRest(t *testing.T) {
 			f.t.Errorf("verify says %q", got)
 		}
 		for range 3 {
-			if f.do(backUp); !strings.Contains(f.lastOperation(state.TakeSnapshot).Error, "its copy has failed") {
+			if f.do(backUp); !strings.Contains(f.lastOperation(state.SnapshotOrBackup).Error, "its copy has failed") {
 				f.t.Fatal(f.dump())
 			}
 		}
@@ -114,7 +114,7 @@ func TestCopyReplacesLostOriginal(t *testing.T) {
 	withCopies(t, func(f *fleet) {
 		f.must(os.RemoveAll(filepath.Join(f.opts.Backups.Root, "daily")))
 		f.do(plan.Ask{Action: plan.AskScanBackups, Instance: "bucket.far"})
-		if f.do(restoreLatest); f.lastOperation(state.Rebuild).Phase != state.Done {
+		if f.do(restoreLatest); f.lastOperation(state.RebuildOrRestore).Phase != state.Done {
 			f.t.Fatal(f.dump())
 		}
 		if f.backUpNow(); f.kindsOfBackups() != "FF" {

@@ -90,7 +90,7 @@ func TestUploadHoldsUpNothing(t *testing.T) {
 			}
 		},
 		"a restore": func(f *fleet) {
-			if f.do(restoreLatest); f.lastOperation(state.Rebuild).Phase != state.Done {
+			if f.do(restoreLatest); f.lastOperation(state.RebuildOrRestore).Phase != state.Done {
 				f.t.Error(f.dump())
 			}
 		},
@@ -259,7 +259,7 @@ func TestBitmapsDoNotPileUp(t *testing.T) {
 			f.must(f.world.Do("fail * UploadVolume err=nospace")) // of the manifest
 			f.apply()
 			f.world.ClearFaults("")
-			if op := f.lastOperation(state.TakeSnapshot); op.Phase != state.Failed || op.Backup.Released == nil {
+			if op := f.lastOperation(state.SnapshotOrBackup); op.Phase != state.Failed || op.Backup.Released == nil {
 				f.t.Fatal(f.dump())
 			}
 			time.Sleep(25 * time.Hour)

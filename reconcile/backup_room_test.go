@@ -25,7 +25,7 @@ func TestStalledGuestEndsItsBackup(t *testing.T) {
 			f.world.SetPoolFull("kvm1", "", false)
 		})
 		f.do(backUp)
-		f.wantLastFailure(state.TakeSnapshot, "a failed write has paused the guest")
+		f.wantLastFailure(state.SnapshotOrBackup, "a failed write has paused the guest")
 	})
 }
 
@@ -49,7 +49,7 @@ func TestDiskMayBeLargerThanThePoolOfItsBackups(t *testing.T) {
 		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "CopyVolume", After: 10 * time.Minute})
 		time.AfterFunc(time.Minute, func() { f.world.SetPoolFull("kvm1", "/srv/nfs", true) })
 		f.do(backUp)
-		f.wantLastFailure(state.TakeSnapshot, "must keep the files of the backup")
+		f.wantLastFailure(state.SnapshotOrBackup, "must keep the files of the backup")
 	})
 }
 
@@ -62,7 +62,7 @@ func TestRestoreOnAHostCountsTheReplicasOfCeph(t *testing.T) {
 		ceph.Replicas, f.spec.Pools[0].Ceph = 1e5, &ceph
 		f.apply()
 		f.do(restoreLatest)
-		f.wantLastFailure(state.Rebuild, "copying root takes up to")
+		f.wantLastFailure(state.RebuildOrRestore, "copying root takes up to")
 	})
 }
 
@@ -73,7 +73,7 @@ func TestFullStoreIsPrunedByTheLoweredRules(t *testing.T) {
 			f.must(f.world.Do("fail * UploadVolume err=" + cause))
 			defer f.world.ClearFaults("")
 			f.do(backUp)
-			return f.lastOperation(state.TakeSnapshot).Error
+			return f.lastOperation(state.SnapshotOrBackup).Error
 		}
 		failWith("nospace")
 		f.wantKept(oldest, true)

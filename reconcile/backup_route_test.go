@@ -92,7 +92,7 @@ func TestNextLeaderDeletesTheCopiesBesideTheDisks(t *testing.T) {
 			if method == "CopyVolume" { // The guest is released, so the backup can't begin again.
 				want = state.Failed
 			}
-			if op := f.lastOperation(state.TakeSnapshot); op.Phase != want || len(f.scratchPools()) > 0 {
+			if op := f.lastOperation(state.SnapshotOrBackup); op.Phase != want || len(f.scratchPools()) > 0 {
 				f.t.Errorf("temporary files are in %q\n%s", f.scratchPools(), f.dump())
 			}
 		})
@@ -104,6 +104,6 @@ func TestBackupEndsWhenNobodyKnowsTheRoomThatItsGuestNeeds(t *testing.T) {
 		f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DownloadVolume", After: 2 * time.Hour})
 		time.AfterFunc(time.Minute, func() { f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "EnsurePool"}) })
 		f.do(backUp)
-		f.wantLastFailure(state.TakeSnapshot, "doesn't tell how much room pool /srv/vms has left")
+		f.wantLastFailure(state.SnapshotOrBackup, "doesn't tell how much room pool /srv/vms has left")
 	})
 }

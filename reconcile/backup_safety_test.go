@@ -102,7 +102,7 @@ func TestLostScheduledSnapshotDisplacesNoGoodOne(t *testing.T) {
 		take := func() *state.DiskSnapshot {
 			time.Sleep(61 * time.Minute)
 			f.apply()
-			s, _ := f.rec.State().Snapshots.Get(string(f.lastOperation(state.TakeSnapshot).Snapshot.Address))
+			s, _ := f.rec.State().Snapshots.Get(string(f.lastOperation(state.SnapshotOrBackup).Snapshot.Address))
 			return s
 		}
 		good, lost := take(), take()

@@ -108,7 +108,7 @@ func TestApplyMakesBackups(t *testing.T) {
 		for n := 1; n <= 2; n++ {
 			time.Sleep(26 * time.Hour)
 			p := f.plan()
-			if len(p.Changes) != 1 || p.Changes[0].Action != plan.ActBackup || p.Changes[0].Interrupts {
+			if len(p.Changes) != 1 || p.Changes[0].Action != plan.ActScheduledCopy || p.Changes[0].Interrupts {
 				t.Fatalf("changes %+v", p.Changes)
 			}
 			f.setMode(1, spec.ModeDrain) // its guest moves first

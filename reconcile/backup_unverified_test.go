@@ -20,7 +20,7 @@ func TestBackupRecordsThatAnOlderOneFailedVerification(t *testing.T) {
 			}
 			time.Sleep(rules.Interval * 2)
 			f.apply()
-			op := f.lastOperation(state.TakeSnapshot)
+			op := f.lastOperation(state.SnapshotOrBackup)
 			if op.Phase != state.Done || slices.Contains(op.Steps, state.StepUnverified) != isBroken {
 				f.t.Errorf("broken %t: %+v", isBroken, op)
 			}

@@ -201,7 +201,7 @@ func (y *year) checkKeptBackups() {
 			data, err := y.world.ReadDisk(y.hostName(in.Host), in.UUID, 0)
 			if y.must(err); data != y.content[b.ID] {
 				y.t.Errorf("%s comes back as %v, and had %v: %s", b.ID, data, y.content[b.ID],
-					y.lastOperation(state.Rebuild).Error)
+					y.lastOperation(state.RebuildOrRestore).Error)
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func (tr *trial) checkCancelled() {
 	}
 	tr.checkSafety(tr.plan())
 	if !slices.ContainsFunc(tr.spec.Hosts, func(h spec.Host) bool { return !tr.isUp(h.Name) }) &&
-		op.Action != state.RestoreDomain && op.Action != state.Adopt { // These begin with a record that doesn't fit.
+		op.Action != state.RecreateDomain && op.Action != state.Adopt { // These begin with a record that doesn't fit.
 		tr.checkInvariants()
 	}
 }

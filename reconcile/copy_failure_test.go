@@ -28,7 +28,7 @@ func TestHostDiesWhileCopying(t *testing.T) {
 		{"resize, before it is seen to run", state.Resize, "verify", (*fleet).growRevertibly},
 		{"resize without copies", state.Resize, "define", (*fleet).grow},
 		{"shelve", state.Shelve, "verify", func(f *fleet) { f.setPower(spec.Shelved) }},
-		{"snapshot", state.TakeSnapshot,
+		{"snapshot", state.SnapshotOrBackup,
 			"verify", ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -152,7 +152,7 @@ func TestBackupFolderIsNotMounted(t *testing.T) {
 		dir := filepath.Join(f.opts.Backups.Root, "daily")
 		f.must(os.Rename(dir, dir+".away"))
 		f.do(backUp)
-		if got := f.lastOperation(state.TakeSnapshot).Error; !strings.Contains(got, "mount it") {
+		if got := f.lastOperation(state.SnapshotOrBackup).Error; !strings.Contains(got, "mount it") {
 			t.Fatalf("the backup ends with %q", got)
 		}
 		in, _ := f.vm(0)

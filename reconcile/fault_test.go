@@ -75,7 +75,7 @@ func TestLostAnswers(t *testing.T) {
 // must fail, leave no file, and let the next one succeed.
 func (f *fleet) checkStoringFailed() {
 	f.t.Helper()
-	f.wantLastFailure(state.TakeSnapshot, "outcome unknown")
+	f.wantLastFailure(state.SnapshotOrBackup, "outcome unknown")
 	f.checkBackupFiles()
 	f.backUpNow()
 	f.checkBackupFiles()

@@ -313,7 +313,7 @@ func TestFirmwareIsReadBeforeARestoreStopsItsGuest(t *testing.T) {
 		ask(restoreLatest)(f)
 		f.interruptBefore("disks")
 		f.resumeWork()
-		if op := f.lastOperation(state.Rebuild); op.Phase != state.Failed || slices.Contains(op.Steps, "cut") {
+		if op := f.lastOperation(state.RebuildOrRestore); op.Phase != state.Failed || slices.Contains(op.Steps, "cut") {
 			t.Errorf("the restore is %s after %q", op.Phase, op.Steps)
 		}
 	})

@@ -23,7 +23,7 @@ import (
 // backups lists the operations that made, or should have made, backups, in the order in which they began.
 func (f *fleet) backups(phase state.Phase) (all []*state.Operation) {
 	for _, op := range f.rec.State().Operations.All() {
-		if op.MakesBackup() && op.Phase == phase {
+		if op.IsScheduledCopy() && op.Phase == phase {
 			all = append(all, op)
 		}
 	}
@@ -82,7 +82,7 @@ func (f *fleet) bucketDir() string {
 func (f *fleet) backUpNow() *state.Backup {
 	f.t.Helper()
 	f.do(backUp)
-	if op := f.lastOperation(state.TakeSnapshot); op.Phase != state.Done {
+	if op := f.lastOperation(state.SnapshotOrBackup); op.Phase != state.Done {
 		f.t.Fatalf("the backup has failed: %s", op.Error)
 	}
 	in, _ := f.vm(0)

@@ -199,7 +199,7 @@ func TestShortNameStandsInForASnapshot(t *testing.T) {
 		f.wantInstances(1)
 		f.applyOnFirst()
 		f.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})
-		snapshot := f.lastOperation(state.TakeSnapshot).Snapshot.Address
+		snapshot := f.lastOperation(state.SnapshotOrBackup).Snapshot.Address
 		f.useWholeChecksum(snapshot) // As the releases that made short names did.
 		build := func(n int) {
 			f.wantInstances(n)

@@ -59,7 +59,7 @@ func TestRestoreOnAHostThatDiesTrashesItsVolumes(t *testing.T) {
 		f.setMode(n, spec.ModeFenced)
 		f.approve()
 		time.Sleep(time.Hour)
-		if f.checkFailedWith(state.Rebuild, "see `novaplan trash list`"); !f.isInTrash(written) {
+		if f.checkFailedWith(state.RebuildOrRestore, "see `novaplan trash list`"); !f.isInTrash(written) {
 			t.Errorf("the trash has %v\n%s", f.trashedFiles(), f.dump())
 		}
 	})

@@ -261,7 +261,7 @@ func TestRecoveryWritesNoUnusableKey(t *testing.T) {
 		f.apply()
 		f.must(f.openHost(1).DestroyDomain(t.Context(), f.only().UUID))
 		f.deleteByHand("*-root*")
-		if f.do(restoreLatest); f.lastOperation(state.Rebuild).Recovery == nil || !f.driveHas(firstKey) {
+		if f.do(restoreLatest); f.lastOperation(state.RebuildOrRestore).Recovery == nil || !f.driveHas(firstKey) {
 			t.Errorf("the restore hasn't kept the config drive\n%s", f.dump())
 		}
 		f.deleteByHand("*-config-*")

@@ -124,7 +124,7 @@ func (tr *trial) mayLack(in *state.Instance, w guestWrite) bool {
 		case op.Instance != in.Address:
 		case op.Action == state.Detach && op.Volume.Path == w.path,
 			replaces && op.Phase == state.Done && w.recorded && !hasDisk,
-			op.Action == state.Rebuild && !hasDisk && tr.keepsUnreadyRebuild(in, w.path):
+			op.Action == state.RebuildOrRestore && !hasDisk && tr.keepsUnreadyRebuild(in, w.path):
 			return true
 		}
 	}

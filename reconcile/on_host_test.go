@@ -49,7 +49,7 @@ func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
 					remove() // A backup has a manifest to read.
 				}
 				f.do(restoreLatest)
-				steps := strings.Join(f.lastOperation(state.Rebuild).Steps, " ")
+				steps := strings.Join(f.lastOperation(state.RebuildOrRestore).Steps, " ")
 				if sent := strings.Count(steps, "passed "); (sent == 2) == (name == "no route") {
 					f.t.Errorf("the hosts have sent %d files", sent)
 				}

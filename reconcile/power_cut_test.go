@@ -83,9 +83,9 @@ func TestPowerIsCutOnlyOnSomebodysWord(t *testing.T) {
 		})
 	}
 	for action, change := range map[state.Action]func(*fleet){
-		state.Terminate: func(f *fleet) { f.wantInstances(0) },
-		state.Rebuild:   (*fleet).newImage,
-		state.Rescue:    (*fleet).rescue,
+		state.Terminate:        func(f *fleet) { f.wantInstances(0) },
+		state.RebuildOrRestore: (*fleet).newImage,
+		state.Rescue:           (*fleet).rescue,
 	} {
 		withSlowGuest(t, time.Hour, func(f *fleet) {
 			change(f)

@@ -178,7 +178,7 @@ func TestRevertInMidRollout(t *testing.T) {
 		f := newFleet(t, 1, false)
 		waiting, once := make(chan struct{}), sync.Once{}
 		f.opts.Trace = func(op state.Operation, step string, _ operation.TracePoint) {
-			if op.Action == state.Rebuild && op.Instance == "instance.vm[1]" && step == "start" {
+			if op.Action == state.RebuildOrRestore && op.Instance == "instance.vm[1]" && step == "start" {
 				once.Do(func() { f.failBoots(1); close(waiting) })
 			}
 		}
@@ -378,7 +378,7 @@ func TestUserDataMendedInMidRollout(t *testing.T) {
 		f.checkOneAway(began)
 		var order []spec.Address
 		for _, op := range f.rec.State().Operations.All() {
-			if op.Action == state.Rebuild && op.Phase == state.Done {
+			if op.Action == state.RebuildOrRestore && op.Phase == state.Done {
 				order = append(order, op.Instance)
 			}
 		}
@@ -431,7 +431,7 @@ func TestRestoreKeepsTheHalt(t *testing.T) {
 		f.apply()
 		f.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.vm[0]"})
 		f.wantSetback("instance.vm[0]", "away false, reverted true, halts true")
-		if got := f.unattended(); slices.Contains(got, state.Rebuild) {
+		if got := f.unattended(); slices.Contains(got, state.RebuildOrRestore) {
 			t.Errorf("a watcher would go on with %v", got)
 		}
 	})

@@ -211,7 +211,7 @@ func (f *fleet) holdAt(action state.Action, at string) (await, release func()) {
 func TestRebuildIsUndoneAfterARename(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1, false)
-		await, release := f.holdAt(state.Rebuild, "start")
+		await, release := f.holdAt(state.RebuildOrRestore, "start")
 		f.startController()
 		defer f.kill()
 		defer release()

@@ -24,19 +24,19 @@ func TestADomainHasTheLastRequest(t *testing.T) {
 			do     func(*fleet)
 		}{
 			{state.Stop, func(f *fleet) { f.setPower(spec.Stopped) }},
-			{state.TakeSnapshot, asked(plan.Ask{Action: plan.AskSnapshot})},
+			{state.SnapshotOrBackup, asked(plan.Ask{Action: plan.AskSnapshot})},
 			{state.StartUp, func(f *fleet) { f.setPower(spec.Running) }},
 			{state.Pause, func(f *fleet) { f.setPower(spec.Paused) }},
 			{state.Resume, func(f *fleet) { f.setPower(spec.Running) }},
 			{state.Suspend, func(f *fleet) { f.setPower(spec.Suspended) }},
 			{state.StartUp, func(f *fleet) { f.setPower(spec.Running) }},
-			{state.TakeSnapshot, asked(plan.Ask{Action: plan.AskSnapshot})},
+			{state.SnapshotOrBackup, asked(plan.Ask{Action: plan.AskSnapshot})},
 			{state.GrowVolume, func(f *fleet) { f.volumes(2048, 0) }},
 			{state.Reboot, asked(plan.Ask{Action: plan.AskReboot})},
 			{state.Migrate, asked(plan.Ask{Action: plan.AskMigrate})},
 			{state.Resize, (*fleet).grow},
 			{state.Detach, func(f *fleet) { f.volumes(2048) }},
-			{state.Rebuild, (*fleet).newImage},
+			{state.RebuildOrRestore, (*fleet).newImage},
 		} {
 			change.do(f)
 			ids := f.approve()

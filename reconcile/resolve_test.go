@@ -263,7 +263,7 @@ func TestResolveFindsTheOverlayOfALostDomain(t *testing.T) {
 		taken := f.snapshotByHand(f.runningGuest())
 		f.loseDomains()
 		f.apply()
-		f.checkFailedWith(state.RestoreDomain, "`novaplan resolve")
+		f.checkFailedWith(state.RecreateDomain, "`novaplan resolve")
 		f.resolve(f.only().Address, f.copiesOf(f.only().Address).Copies[1].Name)
 		f.checkResolved(taken.written, 0)
 	})

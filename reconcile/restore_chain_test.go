@@ -25,7 +25,7 @@ func TestChainThatAHostRefusesToMergeIsStreamed(t *testing.T) {
 		f.writeAll(4)
 		f.world.Inject(sim.Fault{Kind: sim.Fail, Method: "CopyVolume", Err: hypervisor.ErrRefused})
 		f.do(restoreLatest)
-		if op := f.lastOperation(state.Rebuild); op.Phase != state.Done {
+		if op := f.lastOperation(state.RebuildOrRestore); op.Phase != state.Done {
 			f.t.Errorf("the restore is %s: %s", op.Phase, op.Error)
 		}
 		f.checkSees("after the restore", want)

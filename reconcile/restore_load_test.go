@@ -58,7 +58,8 @@ func TestRestoreIntoAFullPoolNamesTheWayOut(t *testing.T) {
 		f.backUpNow()
 		f.world.SetPoolFull("kvm1", "", true)
 		f.do(restoreLatest)
-		if op := f.lastOperation(state.Rebuild); op.Phase != state.Failed || !strings.Contains(op.Error, "free some room") {
+		if op := f.lastOperation(state.RebuildOrRestore); op.Phase != state.Failed ||
+			!strings.Contains(op.Error, "free some room") {
 			f.t.Errorf("it is %s: %s", op.Phase, op.Error)
 		}
 		f.world.SetPoolFull("kvm1", "", false)

@@ -143,7 +143,7 @@ func TestRevertIsNeverHalfDoneInSilence(t *testing.T) {
 			}
 		}
 		rest := revertLatest
-		rest.Name = f.lastOperation(state.Rebuild).ID
+		rest.Name = f.lastOperation(state.RebuildOrRestore).ID
 		f.do(one)
 		f.checkSees("after the revert of the volume", []sim.Data{saved[0], newest[1]})
 		f.checkAskRefused(rest, "only 1 of its 2 disks")

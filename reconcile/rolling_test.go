@@ -80,7 +80,7 @@ func TestRollingRestartStopsAtTheFirstFailure(t *testing.T) {
 			continue
 		}
 		t.Run(name+" after a rebuild", func(t *testing.T) {
-			stopsAtTheFirstFailure(t, state.Rebuild, (*fleet).newImage, happens)
+			stopsAtTheFirstFailure(t, state.RebuildOrRestore, (*fleet).newImage, happens)
 		})
 	}
 }

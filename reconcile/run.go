@@ -245,7 +245,7 @@ func (l *loop) waitForWorkers() {
 
 // explainWait tells followers why the record refuses to start an operation on backups, whenever that reason is new.
 func (l *loop) explainWait(it *queue.Item, refusal error) {
-	if it.Op.Backup == nil || it.Op.MakesBackup() || it.Refusal == refusal.Error() {
+	if it.Op.Backup == nil || it.Op.IsScheduledCopy() || it.Refusal == refusal.Error() {
 		return
 	}
 	if why := l.c.rec.State().WhyBackupWaits(it.Op); why != "" {

@@ -20,7 +20,7 @@ import (
 // placed on another host without a word from anybody. If it is missed, the next plan finds the difference.
 func (c *Controller) settleAutostart(ctx context.Context, op *state.Operation, o operation.Outcome) {
 	in := c.instanceOf(op)
-	if in == nil || !in.AskedAutostart || op.Action == state.TakeSnapshot || op.Action == state.TendBackups ||
+	if in == nil || !in.AskedAutostart || op.Action == state.SnapshotOrBackup || op.Action == state.TendBackups ||
 		errors.Is(o.Err, hypervisor.ErrUnreachable) && op.Action != state.Migrate {
 		return
 	}
@@ -35,7 +35,7 @@ func (c *Controller) switchAutostart(ctx context.Context, in *state.Instance) er
 	isIdle := func(st state.State) bool {
 		now, ok := st.Instances.Get(string(in.Address))
 		return ok && now.UUID == in.UUID && now.Generation == in.Generation && now.Phase == state.Active &&
-			(st.Busy(in.Address) == nil || st.Busy(in.Address).Action == state.TakeSnapshot)
+			(st.Busy(in.Address) == nil || st.Busy(in.Address).Action == state.SnapshotOrBackup)
 	}
 	st := c.rec.State()
 	if !isIdle(st) || st.HostMode(in.Host) == spec.ModeFenced {

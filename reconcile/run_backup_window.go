@@ -12,7 +12,7 @@ import (
 // checkBackupWindow returns an error if a scheduled backup has waited until its window closed. One that precedes
 // another operation, such as a rebuild, is made all the same.
 func checkBackupWindow(st state.State, op *state.Operation, now time.Time) error {
-	if op.Phase != state.Pending || !op.MakesBackup() {
+	if op.Phase != state.Pending || !op.IsScheduledCopy() {
 		return nil
 	}
 	rules := st.Desired.BackupRules(op.Subject())
@@ -25,7 +25,7 @@ func checkBackupWindow(st state.State, op *state.Operation, now time.Time) error
 		}
 	}
 	command := advise.Command("snapshot %s", op.Subject())
-	if rules.Elsewhere() {
+	if rules.HasPlace() {
 		command = advise.Command("backup %s", op.Subject())
 	}
 	return fmt.Errorf("its window has closed, and it comes first in the next; %s makes one now", command)

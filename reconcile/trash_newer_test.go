@@ -145,8 +145,8 @@ func TestSecondGuestIsRefusedADiskBelowAnExternalSnapshot(t *testing.T) {
 	}
 	afterHostLoss(t, loss, func(f *fleet, _ []sim.Data) {
 		f.restoreBeside()
-		f.checkFailedWith(state.Rebuild, "root: ")
-		f.checkFailedWith(state.Rebuild, "is an overlay on its disk")
+		f.checkFailedWith(state.RebuildOrRestore, "root: ")
+		f.checkFailedWith(state.RebuildOrRestore, "is an overlay on its disk")
 		f.expectHeld("-trash")
 	})
 }

@@ -27,7 +27,7 @@ var copyingOperations = []struct {
 	{state.Migrate, "define", drainFirst},
 	{state.Shelve, "verify", func(f *fleet) { f.setPower(spec.Shelved) }},
 	{state.MoveDisks, "decided", func(f *fleet) { f.spec.Instances[0].Pool = "pool.b" }},
-	{state.TakeSnapshot, "verify", ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})},
+	{state.SnapshotOrBackup, "verify", ask(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.vm[0]"})},
 }
 
 func (f *fleet) filesOf(action state.Action) []journal.File {

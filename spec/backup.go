@@ -83,8 +83,8 @@ func (l BackupLimits) BandwidthOf(block Address, rules *Backup) int {
 	return min(own, cmp.Or(l.BandwidthMiBps, own))
 }
 
-// Elsewhere reports whether the backups have a place of their own. b may be nil.
-func (b *Backup) Elsewhere() bool {
+// HasPlace reports whether the backups have a place of their own. b may be nil.
+func (b *Backup) HasPlace() bool {
 	return b != nil && (b.Pool != "" || b.Folder != "" || b.Bucket != "")
 }
 
@@ -98,7 +98,7 @@ func (b *Backup) References() []*Address {
 
 // Noun returns what messages call the copies that the block makes: "backup" or "scheduled snapshot".
 func (b *Backup) Noun() string {
-	if b.Elsewhere() {
+	if b.HasPlace() {
 		return "backup"
 	}
 	return "scheduled snapshot"

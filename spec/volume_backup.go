@@ -13,7 +13,7 @@ func (s *Spec) BackupSubjects(yield func(*Instance) bool) {
 		}
 	}
 	for i := range s.Volumes {
-		if v := &s.Volumes[i]; v.Backup.Elsewhere() && !yield(v.BackupSubject()) {
+		if v := &s.Volumes[i]; v.Backup.HasPlace() && !yield(v.BackupSubject()) {
 			return
 		}
 	}

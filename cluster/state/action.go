@@ -7,31 +7,37 @@ type Action string
 
 // The actions. Each has its rows in actionTable, and its steps in reconcile/operation.
 const (
-	Create        Action = "create"    // build and start (or leave off) at To
-	Terminate     Action = "terminate" // stop, undefine, disks to the trash, at From
-	Migrate       Action = "migrate"   // From -> To, Kind says how
-	StartUp       Action = "start"     // boot a shut-off guest, with regenerated XML
-	Stop          Action = "stop"      // ACPI, then hard
-	Pause         Action = "pause"
-	Resume        Action = "resume"
-	Suspend       Action = "suspend"  // managed save
-	Redefine      Action = "redefine" // correct the definition without interrupting the guest
-	RestoreDomain Action = "restore"  // define and start a missing domain from the recorded disks
-	CacheImage    Action = "cache"    // precache Image in Pool on To
-	ClaimHost     Action = "claim"    // claim the host To
-	Unclaim       Action = "unclaim"  // release the host From, which left the spec
-	Forget        Action = "forget"   // drop the instance and its stamp, but leave the guest alone
-	Adopt         Action = "adopt"    // record and stamp a guest that is on To already
-	Reboot        Action = "reboot"   // Kind says how
-	Resize        Action = "resize"   // change the size on the same host
-	TakeSnapshot  Action = "snapshot" // make an image of the root disk, where the instance is
-	Rebuild       Action = "rebuild"  // a new root disk from the image, the old one to the trash
-	Rescue        Action = "rescue"   // boot from a fresh disk, its own root disk second
-	Unrescue      Action = "unrescue" // boot from its own root disk again, the fresh one to the trash
-	Shelve        Action = "shelve"   // turn the disks into images in Pool and free the host
-	Confirm       Action = "confirm"  // confirm a resize: the kept disks go to the trash
+	Create     Action = "create"    // build and start (or leave off) at To
+	Terminate  Action = "terminate" // stop, undefine, disks to the trash, at From
+	Migrate    Action = "migrate"   // From -> To, Kind says how
+	StartUp    Action = "start"     // boot a shut-off guest, with regenerated XML
+	Stop       Action = "stop"      // ACPI, then hard
+	Pause      Action = "pause"
+	Resume     Action = "resume"
+	Suspend    Action = "suspend"  // managed save
+	Redefine   Action = "redefine" // correct the definition without interrupting the guest
+	CacheImage Action = "cache"    // precache Image in Pool on To
+	ClaimHost  Action = "claim"    // claim the host To
+	Unclaim    Action = "unclaim"  // release the host From, which left the spec
+	Forget     Action = "forget"   // drop the instance and its stamp, but leave the guest alone
+	Adopt      Action = "adopt"    // record and stamp a guest that is on To already
+	Reboot     Action = "reboot"   // Kind says how
+	Resize     Action = "resize"   // change the size on the same host
+	Rescue     Action = "rescue"   // boot from a fresh disk, its own root disk second
+	Unrescue   Action = "unrescue" // boot from its own root disk again, the fresh one to the trash
+	Shelve     Action = "shelve"   // turn the disks into images in Pool and free the host
+	Confirm    Action = "confirm"  // confirm a resize: the kept disks go to the trash
 	// Revert restores the disks and size from before a resize, or the disks from before a rebuild or restore.
 	Revert Action = "revert"
+
+	// SnapshotOrBackup copies disks while their guest goes on. See Operation.IsSnapshot and Operation.IsBackup.
+	SnapshotOrBackup Action = "snapshot"
+	// RebuildOrRestore gives an instance new disks on its host, from its image or else from a backup or snapshot. The
+	// old ones go to the trash. See Operation.IsRebuild and Operation.IsRestore.
+	RebuildOrRestore Action = "rebuild"
+	// RecreateDomain defines and starts a missing domain from the recorded disks. Despite its stored name, it reads no
+	// backup.
+	RecreateDomain Action = "restore"
 
 	// Rewire gives an instance the NICs and the traffic filter of Operation.Build. Until it ends, the instance holds
 	// both its old and its new addresses.

@@ -6,7 +6,7 @@ package state
 var actionTable = []actionRow{
 	{Create, noRedefinition, !rolling, ignoresDisks, "creating", []variantRow{
 		{plain, "create", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
-		{kind(FromBackup), "restore", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
+		{kind(Restore), "restore", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
 		{kind(Undelete), "undelete", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
 		{kind(Unshelve), "unshelve", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
 	}},
@@ -43,7 +43,7 @@ var actionTable = []actionRow{
 	{Redefine, redefines, !rolling, ignoresDisks, "", []variantRow{
 		{plain, "redefine", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
 	}},
-	{RestoreDomain, redefines, !rolling, ignoresDisks, "restoring", []variantRow{
+	{RecreateDomain, redefines, !rolling, ignoresDisks, "restoring", []variantRow{
 		{plain, "restore", Floor, LaneMain, GuestStarted, DefinitionNew, ReadyChecked},
 	}},
 	{CacheImage, noRedefinition, !rolling, checksDisks, "", []variantRow{
@@ -72,14 +72,14 @@ var actionTable = []actionRow{
 		{kind(Hot), "hot resize", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
 		{kind(Revertible), "resize", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
 	}},
-	{TakeSnapshot, noRedefinition, !rolling, usesRecordedDisks, "being copied", []variantRow{
-		{plain, "snapshot", Floor, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(OfDisks), "snapshot", Floor, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(Elsewhere), "backup", Floor, LaneBackup, GuestUntouched, DefinitionKept, ReadyUnchecked},
+	{SnapshotOrBackup, noRedefinition, !rolling, usesRecordedDisks, "being copied", []variantRow{
+		{plain, "snapshot", Floor, LaneCopy, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(OfDisks), "snapshot", Floor, LaneCopy, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(MakeBackup), "backup", Floor, LaneCopy, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
-	{Rebuild, exchangesDisks, rolling, checksDisks, "rebuilding", []variantRow{
+	{RebuildOrRestore, exchangesDisks, rolling, checksDisks, "rebuilding", []variantRow{
 		{plain, "rebuild", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyWatched},
-		{kind(FromBackup), "restore", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
+		{kind(Restore), "restore", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyChecked},
 	}},
 	{Rescue, exchangesDisks, !rolling, checksDisks, "being rescued", []variantRow{
 		{plain, "rescue", Floor, LaneMain, GuestRestarted, DefinitionReplaced, ReadyUnchecked},
@@ -108,7 +108,7 @@ var actionTable = []actionRow{
 		{kind(Undelete), "undelete", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(FromImage), "create-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(FromSnapshot), "create-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(FromBackup), "restore", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(Restore), "restore", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{DeleteVolume, noRedefinition, !rolling, checksDisks, "", []variantRow{
 		{plain, "delete-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},

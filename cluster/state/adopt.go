@@ -43,7 +43,7 @@ const (
 	CanMoveLive   Ability = "migrate live"
 	CanMoveCold   Ability = "move while off"
 	CanChangePool Ability = "change pools"
-	CanSnapshot   Ability = "snapshot"
+	CanCopyDisks  Ability = "snapshot"
 	CanSetCPUs    Ability = "change vCPUs"
 	CanSetRAM     Ability = "change memory"
 )

@@ -8,14 +8,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// MakesBackup reports whether an operation makes a backup because its instance's backup block says that one is due.
-func (o *Operation) MakesBackup() bool {
-	return o.Snapshot != nil && o.Snapshot.BackupOf != "" || o.Kind == Elsewhere && o.Backup != nil && !o.Backup.Asked
-}
-
-// backsUp is MakesBackup, and also true of a backup that a command wants.
-func (o *Operation) backsUp() bool { return o.MakesBackup() || o.Kind == Elsewhere }
-
 // BackupRules returns the backup block that applies to an address, or nil.
 func (d *Desired) BackupRules(a spec.Address) *spec.Backup {
 	if in := d.Index.BackupSubject(a); in != nil {
@@ -38,7 +30,7 @@ func (st State) BackupHost(op *Operation) spec.Address {
 // StreamsToBucket reports whether an operation is a backup that reads its disks only as fast as a bucket takes them.
 // Such backups have turns of their own, on each host and in the fleet, so that a slow uplink holds up no others.
 func (st State) StreamsToBucket(op *Operation) bool {
-	return st.Level >= levelDrift && op.Kind == Elsewhere && op.Backup != nil && op.Backup.Store.Bucket != ""
+	return st.Level >= levelDrift && op.IsBackup() && op.Backup != nil && op.Backup.Store.Bucket != ""
 }
 
 // checkBackupLimit limits the backups that read disks on each host. As many again may be storing what they have read,
@@ -49,7 +41,7 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 		return nil
 	}
 	limits := t.Whole().Backup.WithDefaults()
-	if op.Kind == Elsewhere && op.Backup.Store.InPool() && op.SharesFleetsTurns() && t.IsPoolWritingFull(limits) {
+	if op.IsBackup() && op.Backup.Store.InPool() && op.SharesFleetsTurns() && t.IsPoolWritingFull(limits) {
 		return refuse(LimitReached, "%d backups are being written into pools", limits.ParallelTotal)
 	}
 	running, storing, most := 0, 0, limits.ParallelPerHost
@@ -76,29 +68,29 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	return nil
 }
 
-// Rotates reports whether newer backups will replace a snapshot. They do if it is a backup of an existing instance with
-// a backup block, has no snapshot block of its own, and is not marked as Asked.
+// Rotates reports whether newer snapshots will replace a snapshot. They do if it was scheduled for an existing instance
+// whose backup block has no place, has no snapshot block of its own, and is not marked as Asked.
 func (st State) Rotates(s *DiskSnapshot) bool {
-	if s.BackupOf == "" || s.Asked || st.Desired == nil || st.Desired.Index.Images[s.Address] != nil {
+	if s.ScheduledFor == "" || s.Asked || st.Desired == nil || st.Desired.Index.Images[s.Address] != nil {
 		return false
 	}
 	want := st.Desired.Index.Instances[s.Instance]
 	have, ok := st.Instances.Get(string(s.Instance))
-	return want != nil && want.Backup != nil && !want.Backup.Elsewhere() && ok && have.UUID == s.BackupOf
+	return want != nil && want.Backup != nil && !want.Backup.HasPlace() && ok && have.UUID == s.ScheduledFor
 }
 
 // StepUnsoundPrefix, followed by the path of a scheduled snapshot, is committed by the operation that takes the next
 // one if that file is missing, truncated or out of reach. Such a snapshot displaces no other.
 const StepUnsoundPrefix = "unsound "
 
-// rotateBackups discards the oldest scheduled snapshots of an instance beyond the number that its backup block keeps.
-func (t *transition) rotateBackups(op *Operation, made *DiskSnapshot) {
+// rotateSnapshots discards an instance's oldest scheduled snapshots beyond the number that its backup block keeps.
+func (t *transition) rotateSnapshots(op *Operation, made *DiskSnapshot) {
 	if !t.Rotates(made) {
 		return
 	}
 	var all []*DiskSnapshot
 	for _, s := range t.Snapshots.All() {
-		if s.BackupOf == made.BackupOf && t.Rotates(s) {
+		if s.ScheduledFor == made.ScheduledFor && t.Rotates(s) {
 			all = append(all, s)
 		}
 	}
@@ -145,7 +137,7 @@ func (t *transition) pinBackups(instance spec.Address) {
 	}
 	var left []DiskSnapshot
 	for _, s := range t.Snapshots.All() {
-		if s.BackupOf == in.UUID && !s.Asked {
+		if s.ScheduledFor == in.UUID && !s.Asked {
 			left = append(left, *s)
 		}
 	}

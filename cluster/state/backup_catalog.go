@@ -11,15 +11,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The kinds of operations that have a BackupJob.
-const (
-	Elsewhere      Kind = "elsewhere" // of a TakeSnapshot: all disks are copied to a BackupStore
-	FromBackup     Kind = "backup"    // of a Rebuild: disks are replaced by those of a backup; see also Revives
-	VerifyBackups  Kind = "verify"
-	DiscardBackups Kind = "discard"
-	ScanBackups    Kind = "scan" // record the backups that a store has
-)
-
 // BackupStore is where backups are kept: a folder on the controller, a bucket, or else a pool.
 type BackupStore struct {
 	Folder string       `json:"folder,omitempty"` // if it is relative, then to the controller's folder for backups
@@ -152,27 +143,6 @@ type BackupGuest struct {
 	Keys *DeliveredKey `json:"keys,omitempty"`
 	// Shape is nil if it is unknown.
 	Shape *Shape `json:"shape,omitempty"`
-}
-
-// BackupJob holds the parameters of an operation on backups.
-type BackupJob struct {
-	Subject spec.Address `json:"subject,omitempty"` // of a TendBackups
-	IDs     []string     `json:"ids,omitempty"`     // the backups to verify or discard, or the one to restore
-	Disk    string       `json:"disk,omitempty"`    // the only disks to restore; see ParseDiskChoices
-	Store   BackupStore  `json:"store,omitzero"`    // to write to, to scan, or to prefer in a restore
-	Asked   bool         `json:"asked,omitempty"`   // a command wants the backup, not the schedule
-	// CopyTo is the bucket that gets a copy of the new backup, if any.
-	CopyTo BackupStore `json:"copy_to,omitzero"`
-	// Full ends the chain early, to spread full copies over the nights.
-	Full bool `json:"full,omitempty"`
-	// Snapshot is what a restore brings back instead of a backup.
-	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
-	// Into says for a RestoreElsewhere which disk of the backup, by its name, goes to which position in Instance.Disks.
-	Into map[string]int `json:"into,omitempty"`
-	// Released is set by the step StepReadPrefix. After the operation's end, see UnstoredBackups.
-	Released *Released `json:"released,omitempty"`
-	// Awaited replaces its stack's part of State.Awaited when the operation is approved.
-	Awaited []spec.Address `json:"awaited,omitempty"`
 }
 
 // BackupNews lists the backups that a step has added, verified or deleted.

@@ -87,7 +87,7 @@ func keptBy(rules *spec.Backup, backups []*Backup, isCheap func(*Backup) bool) [
 func (st State) prunes(b *Backup) bool {
 	want := st.Desired.Index.BackupSubject(b.Instance)
 	have, ok := st.BackupSubject(b.Instance)
-	if b.Pinned || want == nil || !want.Backup.Elsewhere() || ok && have.UUID != b.UUID {
+	if b.Pinned || want == nil || !want.Backup.HasPlace() || ok && have.UUID != b.UUID {
 		return false
 	}
 	if to := st.Desired.Index.Buckets[want.Backup.Bucket]; to != nil {

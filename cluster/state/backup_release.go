@@ -53,7 +53,7 @@ func (o *Operation) IsStoring() bool { return o.IsReleased() && !o.hasStep(StepS
 func (o *Operation) IsStored() bool { return o.IsReleased() && o.hasStep(StepStored) }
 
 // ReadsForBackup reports whether an operation is a backup or a scheduled snapshot that has not let its guest go.
-func (o *Operation) ReadsForBackup() bool { return o.backsUp() && !o.IsReleased() }
+func (o *Operation) ReadsForBackup() bool { return o.isBackupOrScheduledSnapshot() && !o.IsReleased() }
 
 // WithGuest returns the operation as people know it: a released one with its instance, volume and host.
 func (o *Operation) WithGuest() *Operation {
@@ -116,7 +116,7 @@ func (t *transition) pinStoring(uuid string) {
 // noteBackupStep applies the steps StepReadPrefix and StepStored, and pins a new backup as pinStoring has asked.
 func (t *transition) noteBackupStep(c *Step) {
 	op, _ := t.Operations.Get(c.Operation)
-	if t.Level < levelDrift || op.Kind != Elsewhere {
+	if t.Level < levelDrift || !op.IsBackup() {
 		return
 	}
 	if op.IsStoring() && op.Backup.Released.Pinned {
@@ -200,7 +200,7 @@ func (st State) hasLeftBitmap(op *Operation) bool {
 // checkStoring makes an operation wait for the backups that are being stored. The next backup of the same guest needs
 // its parent, and a host is not released while it writes one.
 func (t *transition) checkStoring(op *Operation) *Refusal {
-	if t.index.released == 0 || op.Kind != Elsewhere && op.Action != Unclaim {
+	if t.index.released == 0 || !op.IsBackup() && op.Action != Unclaim {
 		return nil
 	}
 	subject, exists := t.BackupSubject(op.BackedUp())

@@ -151,7 +151,7 @@ func (t *transition) renewAwaitingTrash(before State) {
 
 // recordRestore gives restored volumes their new files.
 func (t *transition) recordRestore(op *Operation) {
-	if in, ok := t.Instances.Get(string(op.Instance)); ok && (op.Kind == FromBackup || op.Recovery.LeavesPool()) {
+	if in, ok := t.Instances.Get(string(op.Instance)); ok && (op.Kind == Restore || op.Recovery.LeavesPool()) {
 		t.recordAttachedVolumes(in)
 	}
 }

@@ -7,14 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A Create or CreateVolume of the kind FromBackup brings a guest or volume of a lost fleet back with its UUID. That
-// fleet may still live, as in a drill. Both fleets then make backups under one UUID, and RestoredIn tells whose they
-// are.
-
-// Revives reports whether the operation creates an instance or a volume with the identity and the data of a backup.
-func (o *Operation) Revives() bool {
-	return o.Kind == FromBackup && (o.Action == Create || o.Action == CreateVolume)
-}
+// An operation that Revives brings a guest or volume of a lost fleet back with its UUID. That fleet may still live, as
+// in a drill. Both fleets then make backups under one UUID, and RestoredIn tells whose they are.
 
 // HasRevived reports whether the fleet has begun to bring back the guests of a lost one.
 func (st State) HasRevived() bool {

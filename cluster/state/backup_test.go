@@ -40,8 +40,8 @@ func (m *machine) backUp(name string, of spec.Address) Operation {
 	if !ok {
 		m.t.Fatalf("no %s", of)
 	}
-	op := actionOp(name, TakeSnapshot, of)
-	op.Snapshot = &DiskSnapshot{Address: spec.NewAddress("snapshot", name), BackupOf: in.UUID}
+	op := actionOp(name, SnapshotOrBackup, of)
+	op.Snapshot = &DiskSnapshot{Address: spec.NewAddress("snapshot", name), ScheduledFor: in.UUID}
 	return op
 }
 

@@ -18,12 +18,12 @@ func (o *Operation) GaveWay() bool { return strings.HasPrefix(o.CancelReason, ga
 // isUrgent reports whether an operation brings a guest up, down or away, and so should not wait hours for a backup.
 func (o *Operation) isUrgent() bool {
 	switch o.Action {
-	case StartUp, Stop, Reboot, Resume, RestoreDomain, Rescue:
+	case StartUp, Stop, Reboot, Resume, RecreateDomain, Rescue:
 		return true
 	case Migrate:
 		return o.Reason.Code != reasonRebalance
-	case Rebuild:
-		return o.Kind == FromBackup || o.Recovery != nil
+	case RebuildOrRestore:
+		return o.IsRestore() || o.Recovery != nil
 	}
 	return false
 }
@@ -36,7 +36,7 @@ func (st State) GivesWay(backup, work *Operation) bool {
 		st.hasDependents(backup.ID):
 		return false
 	}
-	return backup.MakesBackup() || backup.Owner() != "" && work.Action == Migrate
+	return backup.IsScheduledCopy() || backup.Owner() != "" && work.Action == Migrate
 }
 
 // makeWay cancels the earlier backups that give way to newly approved operations.
@@ -57,7 +57,7 @@ func (t *transition) makeWay(approved []Operation) {
 		}
 		next := *backup
 		next.CancelReason = fmt.Sprintf("%s to operation %s (%s)", gaveWay, approved[at].ID, approved[at].Intent())
-		if backup.MakesBackup() {
+		if backup.IsScheduledCopy() {
 			next.CancelReason += ", and is made again afterwards"
 		}
 		t.setOperation(&next)
@@ -67,7 +67,7 @@ func (t *transition) makeWay(approved []Operation) {
 
 // WhyBackupWaits returns why a pending operation on backups has not begun, or "" for any other operation.
 func (st State) WhyBackupWaits(op *Operation) string {
-	if op.Phase != Pending || op.Backup == nil && !op.backsUp() {
+	if op.Phase != Pending || op.Backup == nil && !op.isBackupOrScheduledSnapshot() {
 		return ""
 	}
 	t := transition{State: st}
@@ -88,5 +88,5 @@ func (st State) WhyBackupWaits(op *Operation) string {
 // SharesFleetsTurns reports whether a backup counts against parallel_total. All do but those that the operators of the
 // host stack ask for.
 func (o *Operation) SharesFleetsTurns() bool {
-	return o.ReadsForBackup() && (o.MakesBackup() || o.Owner() != "")
+	return o.ReadsForBackup() && (o.IsScheduledCopy() || o.Owner() != "")
 }

@@ -75,7 +75,7 @@ func exerciseDisks(t *testing.T) *machine {
 	next.ID, next.Parent, next.Pinned, next.Guest.Adopted = "next", full.ID, true, true
 	next.Store = BackupStore{Pool: other, Host: h1}
 	next.Disks = []BackupDisk{{Name: "volume.data", Volume: "uuid", Serial: "data", Incremental: true}}
-	begin(Operation{ID: "6-1", Action: TakeSnapshot, Kind: Elsewhere, Instance: web0,
+	begin(Operation{ID: "6-1", Action: SnapshotOrBackup, Kind: MakeBackup, Instance: web0,
 		Backup: &BackupJob{Store: store, Asked: true}})
 	tell("6-1", BackupNews{Put: []Backup{full, next, {ID: "old", Instance: web0, UUID: moved.UUID}}})
 	end("6-1", nil)
@@ -83,7 +83,7 @@ func exerciseDisks(t *testing.T) *machine {
 		Backup: &BackupJob{Subject: next.Address(), IDs: []string{next.ID}}})
 	tell("7-1", BackupNews{Checked: map[string]string{full.ID: "", next.ID: "gone"}, Drop: []string{"old"}})
 	end("7-1", nil)
-	begin(Operation{ID: "8-1", Action: Rebuild, Kind: FromBackup, Instance: web0, Build: withRoot("/q/migrated"),
+	begin(Operation{ID: "8-1", Action: RebuildOrRestore, Kind: Restore, Instance: web0, Build: withRoot("/q/migrated"),
 		Backup: &BackupJob{IDs: []string{full.ID}, Disk: "root"}})
 	end("8-1", withRoot("/q/restored"))
 

@@ -31,8 +31,8 @@ type DiskSnapshot struct {
 	Properties map[string]string `json:"properties,omitempty"`
 	// Asked is set if a command rather than a block requested the snapshot. It then stays until a command discards it.
 	Asked bool `json:"asked,omitempty"`
-	// BackupOf is set for backups, which are rotated. It is the instance's UUID, because addresses are reused.
-	BackupOf string `json:"backup_of,omitempty"`
+	// ScheduledFor is the instance's UUID if its backup block has taken the snapshot, which is then rotated.
+	ScheduledFor string `json:"backup_of,omitempty"`
 
 	// Checksum, if set, is that of the file, and Digest only names it in caches; see PieceDigestPrefix.
 	Checksum string `json:"checksum,omitempty"`
@@ -54,7 +54,7 @@ type DiskSnapshot struct {
 
 // needsBlock reports whether only a block can have asked for the snapshot, which may be nil.
 func (s *DiskSnapshot) needsBlock() bool {
-	return s != nil && !s.Asked && s.BackupOf == "" && !s.Temporary
+	return s != nil && !s.Asked && s.ScheduledFor == "" && !s.Temporary
 }
 
 // IsForDownload reports whether the snapshot, which may be nil, only serves a download.
@@ -116,7 +116,7 @@ func (t *transition) recordSnapshot(op *Operation, found *DiskSnapshot) {
 		t.discardSnapshot(s.Address, 0)
 		return
 	}
-	t.rotateBackups(op, s)
+	t.rotateSnapshots(op, s)
 	t.rotateSeries(s)
 }
 

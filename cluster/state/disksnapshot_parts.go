@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// OfDisks is the Kind of a TakeSnapshot that takes Operation.Volume, or else all disks of its instance. The former
+	// OfDisks is the Kind of a snapshot that takes Operation.Volume, or else all disks of its instance. The former
 	// gets its Instance when it starts: the one that has the volume then, if any.
 	OfDisks Kind = "disks"
 	// FromSnapshot is the Kind of a CreateVolume that fills the volume from the Snapshot and Disk of Operation.Backup.
@@ -140,7 +140,7 @@ func (st State) HeldSnapshots() map[string][]HeldSnapshot {
 // withCurrentSource returns a pending operation with the source that it would have if it started now.
 func (t *transition) withCurrentSource(op *Operation) *Operation {
 	switch {
-	case (op.Kind == OfDisks || op.Kind == Elsewhere) && op.Volume != nil:
+	case (op.Kind == OfDisks || op.IsBackup()) && op.Volume != nil:
 		v, ok := t.Volumes.Get(string(op.Volume.Address))
 		if !ok || v.UUID != op.Volume.UUID {
 			break

@@ -197,7 +197,7 @@ func (t *transition) recordFailure(op *Operation, reason string) {
 func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 	t.endOperation(*op, phase, reason)
 	t.noteStaleDrive(op, phase)
-	t.recordSetback(op, op.Action == Rebuild || op.Action == Resize)
+	t.recordSetback(op, op.Action == RebuildOrRestore || op.Action == Resize)
 	switch op.Action {
 	case Create:
 		t.trashPartialCreate(op)
@@ -222,7 +222,7 @@ func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
 		t.recordKey(op, phase)
 	case Resize:
 		t.recordPartialResize(op)
-	case Rebuild, Rescue, Revert:
+	case RebuildOrRestore, Rescue, Revert:
 		t.trashPartialExchange(op)
 	case CreateVolume, GrowVolume, Attach:
 		t.undoVolumeOperation(op)
@@ -251,7 +251,7 @@ func (t *transition) recordSuccess(op *Operation) {
 		t.recordAdoption(op)
 	case Terminate:
 		t.recordTermination(op)
-	case Rebuild:
+	case RebuildOrRestore:
 		t.clearTakenBack(op)
 		t.recordRestore(op)
 	case Forget:
@@ -455,11 +455,11 @@ func (t *transition) describeOperation(op *Operation) string {
 		return fmt.Sprintf("%s on %s", op.Kind, op.To)
 	case op.Action == Migrate:
 		return fmt.Sprintf("%s-migrate %s -> %s", op.Kind, op.From, op.To)
-	case op.MakesBackup() && op.Kind != Elsewhere && t.Level >= levelIdentity:
+	case op.IsScheduledCopy() && !op.IsBackup() && t.Level >= levelIdentity:
 		return "scheduled snapshot"
-	case op.MakesBackup(), op.Kind == Elsewhere:
+	case op.IsScheduledCopy(), op.IsBackup():
 		return "backup"
-	case op.Kind == FromBackup:
+	case op.Kind == Restore:
 		return "restore"
 	case op.Action == TendBackups:
 		return string(op.Kind) + " of backups"

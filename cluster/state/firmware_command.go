@@ -30,7 +30,7 @@ type NoteFirmware struct {
 func (st State) HasSettledFirmware(in *Instance) bool {
 	op := st.Busy(in.Address)
 	return in.Phase == Active &&
-		(op == nil || op.Phase == Pending || op.Action == TakeSnapshot || op.Action == MoveDisks)
+		(op == nil || op.Phase == Pending || op.Action == SnapshotOrBackup || op.Action == MoveDisks)
 }
 
 func (t *transition) noteFirmware(c *NoteFirmware) *Refusal {

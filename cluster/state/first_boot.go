@@ -112,11 +112,11 @@ func (t *transition) recordFirstBoot(op *Operation, found *Instance) {
 	}
 	boot := old.FirstBoot
 	switch {
-	case op.Kind == FromBackup, op.Kind == RestoreElsewhere:
+	case op.IsRestore():
 		if boot != nil && t.restoredTime(op).Before(boot.Rebuilt) {
 			boot = nil
 		}
-	case op.Action == Rebuild, op.Kind == RebuildElsewhere && !old.IsVolumeBacked():
+	case op.IsRebuild(), op.Kind == RebuildElsewhere && !old.IsVolumeBacked():
 		if boot = found.FirstBoot; boot != nil {
 			boot = &FirstBoot{UserData: boot.UserData, Key: boot.Key, Rebuilt: op.Started}
 		}

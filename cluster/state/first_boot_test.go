@@ -56,7 +56,7 @@ func exerciseRealSize(t *testing.T) *machine {
 	m.wantOutdated("/")
 	m.must(m.newApproval(specWithUserData("third")))
 	m.wantOutdated("user_data/user_data")
-	m.runBuild(actionOp("3", Rebuild, web1))
+	m.runBuild(actionOp("3", RebuildOrRestore, web1))
 	m.runBuild(migrateOp("4", web0, h0, h1))
 	m.wantOutdated("user_data/")
 	return m
@@ -68,8 +68,8 @@ func TestRestoreFromBeforeARebuildForgetsTheFirstBoot(t *testing.T) {
 	m.must(m.newApproval(specWithUserData("fourth")))
 	m.wantOutdated("user_data/user_data")
 	for _, in := range m.st.Instances.All() {
-		op := actionOp("restore "+in.Name, Rebuild, in.Address)
-		op.Kind, op.Backup = FromBackup, &BackupJob{Snapshot: &DiskSnapshot{At: in.CreatedAt.Add(-1)}}
+		op := actionOp("restore "+in.Name, RebuildOrRestore, in.Address)
+		op.Kind, op.Backup = Restore, &BackupJob{Snapshot: &DiskSnapshot{At: in.CreatedAt.Add(-1)}}
 		m.runBuild(op)
 	}
 	m.wantOutdated("user_data/")

@@ -111,8 +111,8 @@ func (t *transition) noteKeypairUsers() {
 func (t *transition) doubtKey(op *Operation) {
 	t.inheritKeys(op)
 	old, ok := t.Instances.Get(string(op.Instance))
-	isOlder := op.Kind == FromBackup || op.Kind == RestoreElsewhere || op.Action == Revert || op.Reverts
-	isNew := op.Action == Rebuild || op.Kind == RebuildElsewhere && ok && !old.IsVolumeBacked()
+	isOlder := op.IsRestore() || op.Action == Revert || op.Reverts
+	isNew := op.Action == RebuildOrRestore || op.Kind == RebuildElsewhere && ok && !old.IsVolumeBacked()
 	if !ok || old.DeliveredKey == nil || !isOlder && !isNew {
 		return
 	}
@@ -161,7 +161,7 @@ func (k *DeliveredKey) IsOnly(wanted *DeliveredKey) bool {
 // They are nil if they are unknown, and isRestored is false if the operation restores no system.
 func (st State) RestoredKeys(in *Instance, op *Operation) (keys *DeliveredKey, isRestored bool) {
 	b := st.SourceOf(op.Backup)
-	if b == nil || op.Kind != FromBackup && op.Kind != RestoreElsewhere {
+	if b == nil || !op.IsRestore() {
 		return nil, false
 	}
 	if op.Action != Create {
@@ -199,7 +199,7 @@ func (t *transition) inheritKeys(op *Operation) {
 		return
 	}
 	keys, isRestored := t.RestoredKeys(old, op)
-	if !isRestored && (op.Action == Create && !op.Kind.Returns() || op.Action == Rebuild && op.Backup == nil) {
+	if !isRestored && (op.Action == Create && !op.Kind.Returns() || op.IsRebuild()) {
 		keys = t.replacedKeysIn(old.Image)
 	}
 	if keys != nil && (keys.Key != 0 || len(keys.Former) > 0) && !old.isKnownToHave(keys) {

@@ -95,7 +95,7 @@ func (m *machine) exerciseImages(s *spec.Spec) {
 	m.must(finish("wednesday", "no space left"))
 	s.Snapshots = []spec.Snapshot{{Address: "snapshot.golden", Name: "golden", Instance: web2}}
 	m.take(s)
-	taken := actionOp("golden", TakeSnapshot, web2)
+	taken := actionOp("golden", SnapshotOrBackup, web2)
 	taken.Snapshot = &DiskSnapshot{Address: "snapshot.golden"}
 	m.take(nil, taken)
 	m.must(start("golden"))
@@ -168,7 +168,7 @@ func (m *machine) exerciseInstances() {
 		m.do(actionOp(id, end, web0))
 	}
 
-	rebuild := actionOp("rebuild", Rebuild, web0)
+	rebuild := actionOp("rebuild", RebuildOrRestore, web0)
 	rebuild.Build = record(web0)
 	m.take(nil, rebuild)
 	m.must(start("rebuild"))

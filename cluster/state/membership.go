@@ -73,7 +73,7 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 
 // SetsFilters reports whether the operation gives its instance the traffic filters of Build.
 func (op *Operation) SetsFilters() bool {
-	return op.Build != nil && slices.Contains([]Action{Create, Redefine, Rewire, RestoreDomain}, op.Action)
+	return op.Build != nil && slices.Contains([]Action{Create, Redefine, Rewire, RecreateDomain}, op.Action)
 }
 
 func (m *Membership) add(to groupInStack, nics []NIC) {

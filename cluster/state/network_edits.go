@@ -51,7 +51,7 @@ func tellsTheSame(a, b *spec.Network) bool {
 
 // noteFreshDrive clears NetworkEdited after an operation that has written the config drive, unless the edit came later.
 func (t *transition) noteFreshDrive(op *Operation) {
-	if op.Action != Rewire && op.Action != Create && op.Action != Rebuild {
+	if op.Action != Rewire && op.Action != Create && op.Action != RebuildOrRestore {
 		return
 	}
 	in, ok := t.Instances.Get(string(op.Instance))

@@ -38,13 +38,13 @@ func AbilitiesFor(action Action, kind Kind, running bool) []Ability {
 	case action == Migrate && kind != RebuildElsewhere:
 		return []Ability{CanMove, CanMoveCold}
 	case action == MoveDisks && running: // An obstacle to a snapshot's copy also blocks a move.
-		return []Ability{CanChangePool, CanSnapshot, CanMirror}
+		return []Ability{CanChangePool, CanCopyDisks, CanMirror}
 	case action == MoveDisks:
-		return []Ability{CanChangePool, CanSnapshot}
+		return []Ability{CanChangePool, CanCopyDisks}
 	case action == Shelve:
-		return []Ability{CanShelve, CanSnapshot, CanMove}
-	case action == TakeSnapshot:
-		return []Ability{CanSnapshot}
+		return []Ability{CanShelve, CanCopyDisks, CanMove}
+	case action == SnapshotOrBackup:
+		return []Ability{CanCopyDisks}
 	}
 	return nil
 }

@@ -21,8 +21,6 @@ const (
 	Cold             Kind = "cold"     // off at both ends
 	Evacuate         Kind = "evacuate" // the source is dead
 	RebuildElsewhere Kind = "rebuild"  // the source and its disks are lost; new disks are built from the image
-	// RestoreElsewhere is a migration whose source is dead, and whose disks come from Operation.Backup.
-	RestoreElsewhere Kind = "restore"
 )
 
 // FromDead reports whether a migration's source is a fenced host.
@@ -169,7 +167,7 @@ type Operation struct {
 	DataAt time.Time `json:"data_at,omitzero"`
 	// Firmware names the FirmwareAside copy that a reboot gives its guest.
 	Firmware string `json:"firmware,omitempty"`
-	// Recovery may be set for a Rebuild or a RestoreDomain.
+	// Recovery may be set for a rebuild, a restore or a RecreateDomain.
 	Recovery *Recovery `json:"recovery,omitempty"`
 	// Setup, if set, is the setup that a Redefine gives the instance.
 	Setup *Setup `json:"setup,omitempty"`
@@ -181,7 +179,7 @@ type Operation struct {
 	Cargo []PoolReservation `json:"cargo,omitempty"`
 	// Image is the image that a CacheImage precaches.
 	Image spec.Address `json:"image,omitempty"`
-	// Snapshot is the snapshot that a TakeSnapshot creates.
+	// Snapshot is what the operation creates, if it IsSnapshot.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
 	// Backup is set for the kinds of operation that make, restore or tend backups in a store.
 	Backup *BackupJob `json:"backup,omitempty"`

@@ -13,7 +13,7 @@ const maxParallelPrecaches = 4
 // Background reports whether an operation is a backup or a precache. Users do not wait for these, and they do not count
 // when plans are compared.
 func (o *Operation) Background() bool {
-	return o.MakesBackup() || o.IsReleased() || o.Action == CacheImage
+	return o.IsScheduledCopy() || o.IsReleased() || o.Action == CacheImage
 }
 
 // checkPrecacheLimit enforces maxParallelPrecaches.

@@ -167,8 +167,8 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 		}
 	}
 	for _, s := range st.Snapshots.Prefix(prefix) {
-		if s.BackupOf != "" {
-			backups[s.BackupOf]++
+		if s.ScheduledFor != "" {
+			backups[s.ScheduledFor]++
 		}
 		if !s.Temporary {
 			snapshots[s.Address] = max(1, len(s.Parts))
@@ -176,7 +176,7 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	}
 	st.countUnprunedBackups(u, prefix)
 	for i := range open {
-		if op := &open[i]; op.Snapshot != nil && !op.MakesBackup() && !op.Snapshot.Temporary {
+		if op := &open[i]; op.Snapshot != nil && !op.IsScheduledCopy() && !op.Snapshot.Temporary {
 			snapshots[op.Snapshot.Address] = 1
 			if op.Snapshot.AllDisks {
 				snapshots[op.Snapshot.Address] = st.countDisks(op.Instance)
@@ -196,7 +196,7 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 			continue
 		}
 		toCome := in.Backup.Keep
-		if b := in.Backup; b.Elsewhere() { // The snapshots that it may have made before are counted above.
+		if b := in.Backup; b.HasPlace() { // The snapshots that it may have made before are counted above.
 			u.add(in.Address, spec.QuotaSnapshots, int64(toCome+b.KeepDaily+b.KeepWeekly+b.KeepMonthly))
 			continue
 		}

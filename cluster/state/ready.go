@@ -164,7 +164,8 @@ func (o *Operation) Renews() string {
 
 // wantedBy returns Operation.Wanted for an operation that starts.
 func (t *transition) wantedBy(op *Operation) Fingerprint {
-	if t.Level < levelRealSize || op.Action != Rebuild && op.Action != Resize || !t.Desired.WatchOf(op.Instance).IsSet() {
+	if t.Level < levelRealSize || op.Action != RebuildOrRestore && op.Action != Resize ||
+		!t.Desired.WatchOf(op.Instance).IsSet() {
 		return 0
 	}
 	return t.Desired.Wanted(op.Instance)
@@ -187,11 +188,11 @@ func (t *transition) recordReadiness(op *Operation) {
 	s := *in.Setback
 	s.SerialMark = cmp.Or(op.SerialMark(), s.SerialMark)
 	switch {
-	case op.WatchesGuest() && (op.Action == Rebuild || op.Action == Resize || !s.Reverted):
+	case op.WatchesGuest() && (op.Action == RebuildOrRestore || op.Action == Resize || !s.Reverted):
 		s.Away, s.Halts = false, 0 // It serves with the edit.
 	case op.WatchesGuest(), op.Action == Stop && op.Reason.Code != ReasonRoll && op.Kind != ForRestart:
 		s.Away = false
-	case op.Action == Revert, op.Kind == FromBackup, op.Kind == RestoreElsewhere:
+	case op.Action == Revert, op.IsRestore():
 		s.Reverted = true
 	}
 	t.setSetback(in, s)

@@ -42,7 +42,7 @@ func (trash *Trash) Replaced() bool {
 // makeRootRestorable stores the old instance in the trash entry of a replaced root disk. A revert needs its image.
 func (t *transition) makeRootRestorable(op *Operation, in *Instance) {
 	if t.Level < levelContent || in == nil ||
-		op.Action != Rebuild && op.Kind != Rebuilt && !t.leavesRevertibleDisks(op) {
+		op.Action != RebuildOrRestore && op.Kind != Rebuilt && !t.leavesRevertibleDisks(op) {
 		return
 	}
 	old, ok := t.Trash.Get(in.UUID + "-" + op.ID)
@@ -157,7 +157,7 @@ func (t *transition) recordRebuildRevert(op *Operation) {
 
 // clearTakenBack forgets a reverted rebuild once the instance has been rebuilt again.
 func (t *transition) clearTakenBack(op *Operation) {
-	if op.Kind == FromBackup && t.Level >= levelRealSize {
+	if op.Kind == Restore && t.Level >= levelRealSize {
 		return
 	}
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TakenBack != nil {

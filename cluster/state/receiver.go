@@ -73,7 +73,7 @@ const (
 func (o *Operation) eventOutcome() EventOutcome {
 	switch failed := o.Phase == Failed || o.Phase == Revoked; {
 	case o.GaveWay():
-	case failed && (o.backsUp() || o.Action == TendBackups):
+	case failed && (o.isBackupOrScheduledSnapshot() || o.Action == TendBackups):
 		return OutcomeBackupFailed
 	case failed:
 		return OutcomeFailed

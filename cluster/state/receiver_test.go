@@ -31,7 +31,7 @@ func TestOutcomesOfEvents(t *testing.T) {
 		"": {{Action: Migrate, Kind: Live, Phase: Done}, {Action: Migrate, Kind: Evacuate, Phase: Running}},
 
 		OutcomeFailed:       {{Action: Migrate, Kind: Evacuate, Phase: Failed}, {Action: Create, Phase: Revoked}},
-		OutcomeBackupFailed: {{Action: TakeSnapshot, Kind: Elsewhere, Phase: Failed}},
+		OutcomeBackupFailed: {{Action: SnapshotOrBackup, Kind: MakeBackup, Phase: Failed}},
 		OutcomeEvacuated:    {{Action: Migrate, Kind: RestoreElsewhere, Phase: Done}},
 	} {
 		for _, op := range ops {

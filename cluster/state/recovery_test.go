@@ -43,7 +43,7 @@ func (m *machine) siteChange(stage SiteStage) Command {
 // beginLeavingPool takes a rebuild of web0 in another pool as far as its new disk, and returns its result.
 func (m *machine) beginLeavingPool() *Instance {
 	in, _ := m.st.Instances.Get(string(web0))
-	op, pool := actionOp("leave", Rebuild, web0), Pool{Path: "/shared", Shared: true}
+	op, pool := actionOp("leave", RebuildOrRestore, web0), Pool{Path: "/shared", Shared: true}
 	op.Build, op.Recovery = new(*in), &Recovery{Pool: pool, Pools: map[string]Pool{in.Disks[0].Path: pool}}
 	m.take(nil, op)
 	m.must(start(op.ID))
@@ -113,7 +113,7 @@ func exerciseRecovery(t *testing.T) *machine {
 		m.must(m.resolution(web0, false))
 	}
 	m.must(Command{Freeze: &Freeze{Instance: web0, Thaw: true}})
-	restore := actionOp("5", RestoreDomain, web0)
+	restore := actionOp("5", RecreateDomain, web0)
 	restore.Recovery = &Recovery{Blank: []string{"/p/data"}}
 	m.runBuild(restore)
 	done := finish("leave", "")

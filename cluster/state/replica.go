@@ -174,7 +174,7 @@ func (st State) ReplicasOn(host spec.Address) (all []*Replica) {
 
 // WhyNoReplica returns why the instance can't have a replica, as a clause, or "" if it can.
 func (in *Instance) WhyNoReplica() string {
-	if o := in.Lacks(CanSnapshot); o != nil {
+	if o := in.Lacks(CanCopyDisks); o != nil {
 		return "its disks can't be copied: " + o.Why
 	}
 	if (&spec.Instance{XMLPatch: in.Setup.OrNone().Patch}).PatchesDisks() {

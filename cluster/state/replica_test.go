@@ -296,7 +296,7 @@ func TestRevokedFailoverLeavesNoReplicaOnTheDisks(t *testing.T) {
 
 func TestReplicaFollowsItsGuest(t *testing.T) {
 	rebuild := func(m replicaMachine, r *Recovery) {
-		m.end(m.begin(Operation{Action: Rebuild, Instance: web0, Build: m.guest(), Recovery: r}), "np-new")
+		m.end(m.begin(Operation{Action: RebuildOrRestore, Instance: web0, Build: m.guest(), Recovery: r}), "np-new")
 	}
 	tests := map[string]struct {
 		do        func(replicaMachine)
@@ -330,7 +330,7 @@ func TestReplicaFollowsItsGuest(t *testing.T) {
 		"lost disk made blank": {
 			do: func(m replicaMachine) {
 				blank := &Recovery{Blank: []string{"np-eph"}}
-				m.begin(Operation{Action: RestoreDomain, Instance: web0, Recovery: blank})
+				m.begin(Operation{Action: RecreateDomain, Instance: web0, Recovery: blank})
 			},
 			unusable: "lacks its ephemeral disk", mark: "m", retention: time.Hour, trash: []string{"np-eph-base"},
 		},
@@ -478,7 +478,7 @@ func TestWhyNoReplica(t *testing.T) {
 		"shared with other":  func(in *Instance) { in.Disks = append(in.Disks, Disk{Role: DiskData, Borrowed: true}) },
 		"xml_patch adds":     func(in *Instance) { in.Setup = &Setup{Patch: []spec.XMLEdit{{XML: "<disk/>"}}} },
 		"can't be copied: no": func(in *Instance) {
-			in.Found = &Found{Obstacles: []Obstacle{{Prevents: CanSnapshot, Why: "no"}}}
+			in.Found = &Found{Obstacles: []Obstacle{{Prevents: CanCopyDisks, Why: "no"}}}
 		},
 		"has no disk": func(in *Instance) { in.Disks = nil },
 	} {

@@ -79,7 +79,7 @@ func (in *Instance) KeptAllows(op *Operation) bool {
 	switch op.Action {
 	case Resize, Rescue, Shelve:
 		return false
-	case Rebuild: // The source may have the only data that is left, and a revert needs a guest to begin with.
+	case RebuildOrRestore: // The source may have the only data that is left, and a revert needs a guest to begin with.
 		return source != nil && op.Recovery != nil && len(op.Recovery.LeavingDisks(in)) == 0
 	case Revert:
 		return op.Kind != Rebuilt && source == nil

@@ -275,7 +275,7 @@ func (t *transition) recordRoot(op *Operation, found *Instance) {
 	t.recordFirstBoot(op, found)
 	old, ok := t.Instances.Get(string(op.Instance))
 	if !ok || found == nil || t.Level < levelRealSize ||
-		op.Action != Rebuild && op.Kind != Rebuilt && !op.Kind.LeavesDisks() {
+		op.Action != RebuildOrRestore && op.Kind != Rebuilt && !op.Kind.LeavesDisks() {
 		return
 	}
 	// The block may have been edited while the operation ran, and only the record has followed that.

@@ -34,7 +34,7 @@ func hasControllersPrefix(id string) bool {
 // IsUpkeep reports whether an operation makes or verifies backups, or takes a scheduled snapshot. It counts those that
 // a command asks for too, because the record can't tell cron from a person.
 func (o *Operation) IsUpkeep() bool {
-	return o.backsUp() || o.Action == TendBackups && o.Kind == VerifyBackups
+	return o.isBackupOrScheduledSnapshot() || o.Action == TendBackups && o.Kind == VerifyBackups
 }
 
 func (o *Operation) isUneventful() bool { return o.IsUpkeep() && o.Phase == Done }

@@ -39,7 +39,7 @@ func (m *machine) carryOutAs(request string, op Operation, problem string) {
 }
 
 func askedBackup(id string) Operation {
-	return Operation{ID: id, Action: TakeSnapshot, Kind: Elsewhere, Instance: web0, Backup: &BackupJob{Asked: true}}
+	return Operation{ID: id, Action: SnapshotOrBackup, Kind: MakeBackup, Instance: web0, Backup: &BackupJob{Asked: true}}
 }
 
 func TestWhichEventsAreRoutine(t *testing.T) {
@@ -127,7 +127,7 @@ func TestATenantsBackupsPushOutNoOtherOperation(t *testing.T) {
 	for i := range maxFinished + 1 {
 		op := actionOp(fmt.Sprint("9-", i), Reboot, web0.In("ci"))
 		if i > 0 {
-			op.Action, op.Kind = TakeSnapshot, Elsewhere
+			op.Action, op.Kind = SnapshotOrBackup, MakeBackup
 		}
 		op.Phase, op.Ended = Done, m.now.Add(time.Duration(i))
 		m.st.Operations = m.st.Operations.With(op.ID, &op)

@@ -297,7 +297,7 @@ func (t *transition) unwanted(op *Operation) spec.Address {
 		return op.Instance
 	case op.Action == CreateVolume && index.Volumes[op.Volume.Address] == nil:
 		return op.Volume.Address
-	case op.Action == TakeSnapshot && t.Level >= levelRealSize && op.Snapshot.needsBlock() &&
+	case op.IsSnapshot() && t.Level >= levelRealSize && op.Snapshot.needsBlock() &&
 		index.Images[op.Snapshot.Address] == nil:
 		return op.Snapshot.Address
 	}

@@ -88,7 +88,7 @@ func TestQuotaUsageCountsWhatMayComeBack(t *testing.T) {
 	resized := &Instance{Address: web0.In("shop"), UUID: "now", Kept: &Kept{Size: Size{VCPUs: 8}}}
 	st.Instances = st.Instances.With(string(resized.Address), resized)
 	for name, of := range map[string]string{"shop/snapshot.a": "now", "shop/snapshot.b": "a former life"} {
-		st.Snapshots = st.Snapshots.With(name, &DiskSnapshot{Address: spec.Address(name), BackupOf: of})
+		st.Snapshots = st.Snapshots.With(name, &DiskSnapshot{Address: spec.Address(name), ScheduledFor: of})
 	}
 	undelete := Operation{Action: Create, Instance: web1.In("shop"), Build: &Instance{Size: Size{VCPUs: 16}}}
 	if got := st.QuotaUsage([]Operation{undelete})["shop"]; got[spec.QuotaVCPUs] != 24 ||

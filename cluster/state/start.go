@@ -204,7 +204,7 @@ func (t *transition) checkCreateSource(op *Operation) (refused *Refusal) {
 		_, refused = t.findRestorableTrash(op.Build.UUID)
 	case Unshelve:
 		_, refused = t.findShelved(op)
-	case FromBackup:
+	case Restore:
 		refused = t.checkRevival(op, op.Build.UUID)
 	}
 	return refused

@@ -39,7 +39,7 @@ func TestObstaclesToShutdown(t *testing.T) {
 		{Migrate, Cold, nil, " vdb tpm backing-file"},
 		{Reboot, Hard, nil, " tpm backing-file"},
 		{Resize, "", nil, " tpm backing-file"},
-		{Rebuild, FromBackup, nil, " tpm"},
+		{RebuildOrRestore, Restore, nil, " tpm"},
 		{Revert, Rebuilt, nil, " tpm"},
 		{Resize, Hot, nil, ""},
 		{Migrate, Live, nil, ""},

@@ -274,7 +274,7 @@ func TestEachPoolHasItsOwnSpace(t *testing.T) {
 }
 
 func TestRedefinitionsHaveTheirGenerationBefore(t *testing.T) {
-	for _, action := range []Action{Redefine, RestoreDomain} {
+	for _, action := range []Action{Redefine, RecreateDomain} {
 		m := machineWithSpec(t, fleet(1, 1))
 		m.approve(nil, createOp("1", web0, h0))
 		m.run("1")

@@ -105,13 +105,13 @@ func (st State) StopOnSystemOf(want *spec.Instance) *RecordedStop {
 // stopOnArrivingDisks returns the stop that holds the disks which an operation gives a guest to boot from, or nil.
 func (st State) stopOnArrivingDisks(op *Operation, in *Instance) (stop *RecordedStop) {
 	switch {
-	case op.Kind == FromBackup, op.Kind == RestoreElsewhere:
+	case op.IsRestore():
 		if b := st.SourceOf(op.Backup); b != nil && b.UUID != in.UUID {
 			return st.stopOnRestored(op.Backup)
 		}
 	case op.Action == Rescue && op.Build != nil:
 		return st.stopOnSource(op.Build.Rescue)
-	case op.Action == Rebuild && op.Build != nil:
+	case op.IsRebuild() && op.Build != nil:
 		return st.stopOnSource(op.Build.Image)
 	case op.Action == Attach && op.Volume != nil && in.IsBlank():
 		return cmp.Or(st.stopOn(op.Volume.UUID), st.stopOnSource(op.Volume.Address))

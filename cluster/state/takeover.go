@@ -24,7 +24,7 @@ func (st State) ShelvedBy(op *Operation, in *Instance, images []DiskImage, at ti
 func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 	s := *found
 	s.Address, s.Instance, s.Asked, s.At = op.Snapshot.Address, op.Instance, op.Snapshot.Asked, at
-	s.BackupOf, s.AllDisks, s.Temporary = op.Snapshot.BackupOf, op.Snapshot.AllDisks, op.Snapshot.Temporary
+	s.ScheduledFor, s.AllDisks, s.Temporary = op.Snapshot.ScheduledFor, op.Snapshot.AllDisks, op.Snapshot.Temporary
 	if op.Volume != nil {
 		s.Instance, s.Volume = "", op.Volume.Address
 	}

@@ -24,7 +24,7 @@ func (t *transition) trashReplacedDisks(op *Operation, built *Instance) {
 			old = append(old, d)
 		}
 	}
-	if op.Kind == FromBackup || len(op.Swaps) > 0 {
+	if op.Kind == Restore || len(op.Swaps) > 0 {
 		t.trashRestoredOver(op, in, old)
 		return
 	}

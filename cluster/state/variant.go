@@ -25,7 +25,7 @@ type Lane int
 const (
 	LaneMain       Lane = iota
 	LaneEvacuation      // a guest is down until the operation ends, and it copies no disk
-	LaneBackup          // it reads disks for hours; see Operation.SharesFleetsTurns for who counts against the limit
+	LaneCopy            // it reads disks for hours; see Operation.SharesFleetsTurns for who counts against the limit
 	LaneCheck           // it only waits for a guest, and changes nothing on a host
 )
 

@@ -21,15 +21,6 @@ func (st State) BackupSubject(a spec.Address) (*Instance, bool) {
 	return st.Instances.Get(string(a))
 }
 
-// BackedUp returns the instance or the volume of which an operation makes a backup.
-func (o *Operation) BackedUp() spec.Address {
-	o = o.WithGuest()
-	if o.Volume != nil {
-		return o.Volume.Address
-	}
-	return o.Instance
-}
-
 // hasOwnSource reports whether the snapshot or backup that is to fill a volume belongs to the volume's stack.
 func (st State) hasOwnSource(op *Operation) bool {
 	if s := op.SourceSnapshot(); s != nil {

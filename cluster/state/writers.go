@@ -96,7 +96,7 @@ func (d Disk) IsBorrowedDevice() bool {
 
 // isNetworkDisk reports whether the obstacle is a network disk. Rows from before levelFailover say so only in words.
 func (o Obstacle) isNetworkDisk() bool {
-	return o.NetworkDisk || o.Prevents == CanSnapshot && strings.Contains(o.Why, " is served by ")
+	return o.NetworkDisk || o.Prevents == CanCopyDisks && strings.Contains(o.Why, " is served by ")
 }
 
 // WriterRisk says why a silent host that may still be on can't be kept from writing to an instance's disks, or returns

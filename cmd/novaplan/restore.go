@@ -219,7 +219,7 @@ func (r *restoreCommand) isUnderWay() bool {
 			return op.Volume == string(r.at.Address)
 		}
 		kind := state.Kind(op.Kind)
-		return (kind == state.FromBackup || kind == state.RestoreElsewhere) &&
+		return (kind == state.Restore || kind == state.RestoreElsewhere) &&
 			r.isSubject(wire.Instance{Address: op.Instance})
 	})
 }

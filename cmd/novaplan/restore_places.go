@@ -42,7 +42,7 @@ func listPlaces(s *spec.Spec) (places []backupPlace) {
 	for i := range s.Volumes {
 		blocks = append(blocks, s.Volumes[i].Backup)
 	}
-	blocks = slices.DeleteFunc(blocks, func(b *spec.Backup) bool { return !b.Elsewhere() })
+	blocks = slices.DeleteFunc(blocks, func(b *spec.Backup) bool { return !b.HasPlace() })
 	add := func(p backupPlace) {
 		if p.name != "" && !slices.Contains(places, p) {
 			places = append(places, p)

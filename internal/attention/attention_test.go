@@ -90,7 +90,7 @@ func (f *fleet) backUp(nights ...string) {
 		case "damaged":
 			b.Damage = "a file is missing"
 		case "sent":
-			f.record(state.Operation{Action: state.TakeSnapshot, Kind: state.Elsewhere, Phase: state.Running})
+			f.record(state.Operation{Action: state.SnapshotOrBackup, Kind: state.MakeBackup, Phase: state.Running})
 		}
 		f.State.Backups = f.State.Backups.With(b.ID, b)
 	}
@@ -164,7 +164,7 @@ func TestFind(t *testing.T) {
 		}, ""},
 		"crashed during its backup": {func(f *fleet) {
 			f.host.Domains[0].Power = observed.PowerOff
-			f.record(state.Operation{ID: "1", Phase: state.Running, Kind: state.Elsewhere, Backup: &state.BackupJob{}})
+			f.record(state.Operation{ID: "1", Phase: state.Running, Kind: state.MakeBackup, Backup: &state.BackupJob{}})
 			f.State = f.State.Reindex()
 		}, down},
 		"stopped by a roll":     {func(f *fleet) { f.stopForRoll(state.RollEmpty) }, "info guest_down instance.db"},
@@ -194,8 +194,9 @@ func TestFind(t *testing.T) {
 		"copies of backups too slow": {func(f *fleet) { f.backUp("sent", "", "", "copied") }, uncopied},
 		"backup late and failed": {func(f *fleet) {
 			f.spec.Instances[0].Backup = &spec.Backup{Interval: time.Minute}
-			f.record(state.Operation{Action: state.TakeSnapshot, Snapshot: &state.DiskSnapshot{BackupOf: f.db.UUID},
-				Reason: state.Reason{Code: plan.ReasonBackup}, Phase: state.Failed, Ended: f.Now})
+			f.record(state.Operation{Action: state.SnapshotOrBackup,
+				Snapshot: &state.DiskSnapshot{ScheduledFor: f.db.UUID},
+				Reason:   state.Reason{Code: plan.ReasonBackup}, Phase: state.Failed, Ended: f.Now})
 		}, "warning backup_failing instance.db, warning backup_overdue instance.db"},
 		"failover not asked for": {func(f *fleet) { f.strand(plan.WaitsRoom); f.Outlook.NotAbsorbed = []string{"a"} },
 			"info n_plus_one fleet"},

@@ -19,10 +19,10 @@ func (f *finder) addBackups() {
 	}
 	sending := map[spec.Address]bool{}
 	for _, op := range st.Operations.All() {
-		if op.Kind == state.Elsewhere && !op.Phase.Final() {
+		if op.IsBackup() && !op.Phase.Final() {
 			sending[op.BackedUp()] = true
 		}
-		if last := failed[op.BackedUp()]; op.Phase == state.Failed && op.MakesBackup() &&
+		if last := failed[op.BackedUp()]; op.Phase == state.Failed && op.IsScheduledCopy() &&
 			(last == nil || op.Ended.After(last.Ended)) {
 			failed[op.BackedUp()] = op
 		}
@@ -42,7 +42,7 @@ func (f *finder) addBackups() {
 		item := f.add(keyOf(BackupOverdue, a, ""),
 			fmt.Sprintf("its %s is overdue since %s", noun, turn.Due.UTC().Format("2006-01-02 15:04 MST")),
 			adviseBackup(a, turn.Rules))
-		if op := st.Busy(a); op != nil && op.MakesBackup() || st.IsStoringBackupOf(a) {
+		if op := st.Busy(a); op != nil && op.IsScheduledCopy() || st.IsStoringBackupOf(a) {
 			item.Remedy = "one is being made; if they take this long, raise the interval in its backup block"
 		} else if turn.Rules.StartWithin > 0 {
 			item.Remedy += "; it comes first in its next window, and if that recurs, raise window or parallel_per_host"
@@ -54,7 +54,7 @@ func (f *finder) addBackups() {
 // says that a backup of it is under way.
 func (f *finder) addKeptBackups(a spec.Address, rules *spec.Backup, sending bool) {
 	have, ok := f.State.BackupSubject(a)
-	if !ok || !rules.Elsewhere() {
+	if !ok || !rules.HasPlace() {
 		return
 	}
 	all := f.State.BackupsOf(have.UUID)
@@ -108,7 +108,7 @@ func (f *finder) findWholeIn(store state.BackupStore, backups []*state.Backup) i
 }
 
 func adviseBackup(a spec.Address, rules *spec.Backup) string {
-	if rules.Elsewhere() {
+	if rules.HasPlace() {
 		return advise.Command("backup %s", a) + " makes one"
 	}
 	return "`novaplan apply` makes those that are due"

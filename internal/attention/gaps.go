@@ -56,7 +56,7 @@ func isRisk(g drift.Gap) bool {
 func (f *finder) leaveGapsUndecided() {
 	f.isUnplanned = !f.HasPlan
 	for op := range f.State.Open() {
-		if !op.MakesBackup() && !op.IsReleased() {
+		if !op.IsScheduledCopy() && !op.IsReleased() {
 			f.leaveUndecided(op.Subject(), Unreached)
 			f.leaveUndecided(op.From, Unreached)
 		}
@@ -74,7 +74,7 @@ func (f *finder) leaveGapsUndecided() {
 // isUnderWay reports whether a guest or volume is being worked on, or has been since its host was seen.
 func (f *finder) isUnderWay(a spec.Address) bool {
 	if op := f.State.Busy(a); op != nil {
-		return !op.MakesBackup() && a.Kind() != "host"
+		return !op.IsScheduledCopy() && a.Kind() != "host"
 	}
 	in, ok := f.State.Instances.Get(string(a))
 	if !ok || f.Seen.Hosts[in.Host] == nil || !f.Seen.Hosts[in.Host].Reachable ||

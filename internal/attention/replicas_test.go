@@ -37,7 +37,7 @@ func TestReplicasThatAreBehind(t *testing.T) {
 		}
 	}
 	backup := func(f *fleet, _ *state.Replica) {
-		f.record(state.Operation{ID: "1", Action: state.TakeSnapshot, Kind: state.Elsewhere, Phase: state.Running})
+		f.record(state.Operation{ID: "1", Action: state.SnapshotOrBackup, Kind: state.MakeBackup, Phase: state.Running})
 		f.State = f.State.Reindex()
 	}
 	bound := func(f *fleet, _ *state.Replica) { f.spec.Instances[0].Replica.MaxAge = 6 * time.Minute }

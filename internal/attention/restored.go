@@ -42,7 +42,7 @@ func (f *finder) addRestored(servers int) {
 	}
 	step(isNew, "stops", "the stops recorded since the archive are lost, so an apply would start those guests",
 		"record them again with "+advise.Command("stop -record %s", "NAME"))
-	step(st.Backups.Len() > 0 || backsUpElsewhere(st), "backups",
+	step(st.Backups.Len() > 0 || hasPlaceForBackups(st), "backups",
 		"the backups since the archive aren't listed, so a restore would take an older one",
 		"run "+advise.Command("backup scan %s", "PLACE")+" for each folder, pool or bucket with backups")
 	for _, tenant := range st.Restoration.Held {
@@ -90,9 +90,9 @@ func (f *finder) addHeldStack(tenant string, servers int) {
 	}
 }
 
-func backsUpElsewhere(st state.State) bool {
+func hasPlaceForBackups(st state.State) bool {
 	for i := range st.Whole().Instances {
-		if st.Whole().Instances[i].Backup.Elsewhere() {
+		if st.Whole().Instances[i].Backup.HasPlace() {
 			return true
 		}
 	}

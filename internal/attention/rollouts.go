@@ -19,7 +19,7 @@ func (f *finder) addSetbacks() {
 		}
 		if s.Away && f.shouldRun(a) && f.byKey[keyOf(GuestDown, a, "")] == nil {
 			remedy := advise.Command("console -log %s", a) + " shows its boot, and `novaplan apply` checks it again"
-			if s.Action == state.Rebuild && !s.Reverted {
+			if s.Action == state.RebuildOrRestore && !s.Reverted {
 				remedy += "; " + cmp.Or(planner.Objection(f.State, in, plan.AskRevert),
 					advise.Command("revert %s", a)+" brings back its old disk")
 			}

@@ -164,7 +164,7 @@ func describeBackup(in *block) any {
 		text += fmt.Sprintf(", %d MiB/s", b.BandwidthMiBps)
 	}
 	text += fmt.Sprintf(", %d kept", b.Keep)
-	if b.Elsewhere() {
+	if b.HasPlace() {
 		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s",
 			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool+b.Bucket, b.Folder)
 	}

@@ -24,7 +24,7 @@ func EarlyStarts(st state.State, seen *observed.Fleet, p *plan.Plan) map[spec.Ad
 	for i := range p.Operations {
 		op := &p.Operations[i]
 		if want := st.Desired.Index.Instances[op.Instance]; want != nil &&
-			(op.Action == state.StartUp || op.Action == state.RestoreDomain) {
+			(op.Action == state.StartUp || op.Action == state.RecreateDomain) {
 			s.starts[op.Instance], hasDependencies = true, hasDependencies || len(want.DependsOn) > 0
 		}
 	}

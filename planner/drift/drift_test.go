@@ -172,7 +172,7 @@ func TestTries(t *testing.T) {
 // TestBackupsAreNoWord: a cancelled operation stays cancelled even if the instance is backed up later.
 func TestBackupsAreNoWord(t *testing.T) {
 	backup := at(60, state.Done, plan.ReasonBackup, "")
-	backup.Snapshot = &state.DiskSnapshot{BackupOf: "uuid"}
+	backup.Snapshot = &state.DiskSnapshot{ScheduledFor: "uuid"}
 	st := recordWith(at(0, state.Cancelled, plan.ReasonNew, state.CancelledByHand), backup)
 	if !TriesOf(st).Of(&state.Operation{Action: state.StartUp, Instance: "instance.a",
 		Reason: state.Reason{Code: plan.ReasonNew}}).Withdrawn {
@@ -215,7 +215,7 @@ func TestTriesAreOfOneDeed(t *testing.T) {
 
 func TestSnapshotOfAnAttachedVolumeBacksOff(t *testing.T) {
 	failed := at(0, state.Failed, plan.ReasonSnapshot, "it has failed")
-	failed.Action, failed.Kind, failed.Volume = state.TakeSnapshot, state.OfDisks, &state.Volume{Address: "volume.v"}
+	failed.Action, failed.Kind, failed.Volume = state.SnapshotOrBackup, state.OfDisks, &state.Volume{Address: "volume.v"}
 	planned := &state.Operation{Action: failed.Action, Kind: failed.Kind, Volume: failed.Volume, Reason: failed.Reason}
 	if tries := TriesOf(recordWith(failed)).Of(planned); !tries.Waits(failed.Ended) {
 		t.Errorf("%+v", tries)

@@ -127,7 +127,7 @@ func SameGaps(a, b []Gap) bool {
 // night. An Undone change is approved automatically only while there are none.
 func HasWorkBesideBackups(st state.State) bool {
 	for op := range st.Open() {
-		if !op.MakesBackup() && !op.IsReleased() {
+		if !op.IsScheduledCopy() && !op.IsReleased() {
 			return true
 		}
 	}

@@ -59,7 +59,7 @@ func taskOf(op *state.Operation) task {
 	if op.Action == state.CacheImage { // Each image on a host is a task of its own.
 		return task{plannedSubject(op), string(op.Image)}
 	}
-	if op.MakesBackup() { // That of an attached volume is not its guest's.
+	if op.IsScheduledCopy() { // That of an attached volume is not its guest's.
 		return task{op.BackedUp(), op.Reason.Code}
 	}
 	if KindOf(op.Reason.Code) == Unfinished {

@@ -95,7 +95,7 @@ type Change struct {
 // Routine reports whether the change is recurring work that the spec asks for, such as a backup, rather than a sign
 // that something is wrong.
 func (ch *Change) Routine() bool {
-	return ch.Action == ActBackup || ch.Action == ActPrecache || ch.Reason.Code == ReasonWindow
+	return ch.Action == ActScheduledCopy || ch.Action == ActPrecache || ch.Reason.Code == ReasonWindow
 }
 
 // IsBlockEdit reports whether the change is an edit of the spec that causes no work of its own.
@@ -130,15 +130,15 @@ const (
 	ActRevert           ChangeAction = "revert"         // return to the disks and size from before a resize
 	ActRevertRebuild    ChangeAction = "revert-rebuild" // return to the root disk from before a rebuild
 	ActUpdate           ChangeAction = "update"         // no interruption
-	ActRestore          ChangeAction = "restore"        // the domain is missing: defined again from its disks
+	ActRecreateDomain   ChangeAction = "restore"        // the domain is missing: defined again from its disks
 	ActForget           ChangeAction = "forget"
 	ActAdopt            ChangeAction = "adopt"    // a guest that is there already; it notices nothing
 	ActMove             ChangeAction = "rename"   // a moved block: only the address changes
 	ActContinue         ChangeAction = "continue" // an approved operation that is not finished yet
 	ActClaim            ChangeAction = "claim"    // of a host
 	ActUnclaim          ChangeAction = "unclaim"  // of a host that left the spec
-	ActSnapshot         ChangeAction = "snapshot" // copy a root disk while its guest keeps running
-	ActBackup           ChangeAction = "backup"   // a scheduled snapshot
+	ActSnapshotOrBackup ChangeAction = "snapshot" // any snapshot or backup but a scheduled one
+	ActScheduledCopy    ChangeAction = "backup"   // a scheduled backup or snapshot
 	ActPrecache         ChangeAction = "precache" // copy an image to hosts ahead of use
 	ActDiscard          ChangeAction = "discard"  // of a snapshot
 	ActShelve           ChangeAction = "shelve"   // turn its disks into images and free its host

@@ -61,7 +61,7 @@ func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (prob
 	}
 	h = timed.Wrap(h, timed.Limits{Call: c.Timeout})
 	disks, into := planner.BackupCopy(c.Spec, in.Backup, have)
-	if in.Backup.Elsewhere() {
+	if in.Backup.HasPlace() {
 		disks = operation.DisksThatMustFit(c.State, have, disks, into, false)
 	}
 	pool, err := observe.PeekPool(ctx, h, disk.HostPool(into))

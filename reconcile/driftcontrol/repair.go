@@ -184,7 +184,7 @@ func (r *repairRound) findGaps(
 	p := r.computePlan(ctx, st, opts)
 	whole := p
 	for op := range st.Open() {
-		if op.MakesBackup() && !op.IsReleased() { // It would hide the gaps of its guest.
+		if op.IsScheduledCopy() && !op.IsReleased() { // It would hide the gaps of its guest.
 			opts.Leave = append(slices.Clip(opts.Leave), plan.ReasonBackup)
 			whole = r.computePlan(ctx, st, opts)
 			break

@@ -99,7 +99,7 @@ func occasionOf(op *state.Operation) choice.Occasion {
 
 // openRequested returns the state that goes with the disks of a restore or revert, or that a reboot names.
 func (g *Guest) openRequested(ctx context.Context) (choice.State, error) {
-	isRestore := (g.Op.Kind.FromDead() || g.Op.Kind == state.FromBackup) && g.Op.RestoresFirmware(g.Instance)
+	isRestore := (g.Op.Kind.FromDead() || g.Op.Kind == state.Restore) && g.Op.RestoresFirmware(g.Instance)
 	switch {
 	case isRestore && g.Op.SourceSnapshot() != nil:
 		s, err := g.open(g.State().FirmwareIn(g.Op.SourceSnapshot()))
@@ -307,7 +307,7 @@ func (g *Guest) GiveAtBoot(ctx context.Context) error {
 // noteEarlyStart keeps the variables that a guest didn't get because somebody started it, before they are replaced by
 // the blank ones that it has now.
 func (g *Guest) noteEarlyStart(ctx context.Context) error {
-	f, isNewDomain := g.current(), g.Op.Kind.FromDead() || g.Op.Kind.Returns() || g.Op.Action == state.RestoreDomain
+	f, isNewDomain := g.current(), g.Op.Kind.FromDead() || g.Op.Kind.Returns() || g.Op.Action == state.RecreateDomain
 	switch {
 	case g.hasGiven(choice.Variables) || !f.HasContent() || !f.Variables.IsSaved() && g.hasGiven(choice.TPM):
 	case isNewDomain && f.Variables.IsSaved():

@@ -156,10 +156,10 @@ const (
 	CanMove       Ability = "move"           // to another host, in any way; without it, not live either
 	CanMoveLive   Ability = "migrate live"   // without it, the guest moves only while it is off
 	CanMoveCold   Ability = "move while off" // without it, the guest moves only while it runs
-	CanChangePool Ability = "change pools"   // this takes CanSnapshot too
+	CanChangePool Ability = "change pools"   // this takes CanCopyDisks too
 	CanMirror     Ability = "change pools live"
 	CanShelve     Ability = "be shelved"
-	CanSnapshot   Ability = "snapshot" // and back up
+	CanCopyDisks  Ability = "snapshot" // for a snapshot, a backup or a replica
 	CanSetCPUs    Ability = "change vCPUs"
 	CanSetRAM     Ability = "change memory"
 

@@ -11,16 +11,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// releasesGuest reports whether the operation is a backup that lets its guest go once the disks are read.
-func (r *Runner) releasesGuest() bool {
-	return r.op.Kind == state.Elsewhere
-}
-
 // releaseGuest lets the guest and the host's turn go, once the disks of b are read and b.Parent is known. From then on
 // anything may happen to the guest, and the run must not touch its domain or its disks. r.inst remains as a memory of
 // where the temporary files are. A second call does nothing.
 func (r *Runner) releaseGuest(ctx context.Context, b *state.Backup) error {
-	if !r.releasesGuest() || r.op.IsReleased() {
+	if !r.op.IsBackup() || r.op.IsReleased() {
 		return nil
 	}
 	if j := r.journal(); j.IsStreamed(j.LastAttempt()) { // Its temporary files may be snapshots of the disks.

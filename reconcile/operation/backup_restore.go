@@ -117,8 +117,7 @@ func relabelVolumes(ctx context.Context, r *Runner) error {
 // restoredFiles returns the changes that give an adopted guest's domain the disks of inst during a restore, its revert,
 // or the undo of either.
 func (r *Runner) restoredFiles(inst *state.Instance) (renames []hypervisor.DiskRename) {
-	if inst.Found == nil || r.op.Kind != state.FromBackup && r.op.Kind != state.Rebuilt &&
-		r.op.Kind != state.RestoreElsewhere {
+	if inst.Found == nil || !r.op.IsRestore() && r.op.Kind != state.Rebuilt {
 		return nil
 	}
 	other := r.inst

@@ -22,7 +22,7 @@ const (
 // not notice the crash by itself for hours, because it reads snapshots, or waits for its store.
 func (r *Runner) keepsCrashedGuestOff() bool {
 	j := r.journal()
-	return r.releasesGuest() && r.op.Backup.Asked && !r.op.IsReleased() && j.IsStreamed(j.LastAttempt())
+	return r.op.IsBackup() && r.op.Backup.Asked && !r.op.IsReleased() && j.IsStreamed(j.LastAttempt())
 }
 
 func (r *Runner) checkStillOn(d hypervisor.Domain) error {

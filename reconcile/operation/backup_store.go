@@ -100,7 +100,7 @@ func (s abortableStore) Get(ctx context.Context, name string, w io.Writer) error
 // backupBandwidth returns how many bytes a second the operation may copy from all its disks together, or 0 for no
 // limit. Only backups and scheduled snapshots have one.
 func (r *Runner) backupBandwidth() int64 {
-	if r.op.Kind != state.Elsewhere && !r.op.MakesBackup() {
+	if !r.op.IsBackup() && !r.op.IsScheduledCopy() {
 		return 0
 	}
 	desired := r.env.Record.State().Desired

@@ -197,12 +197,12 @@ func (tending) IsInterruption(err error) bool {
 // noteUnsoundSnapshots commits which earlier scheduled snapshots of the instance can't be seen whole, so that their
 // rotation keeps others instead.
 func noteUnsoundSnapshots(ctx context.Context, r *Runner) error {
-	if r.op.Snapshot == nil || r.op.Snapshot.BackupOf == "" {
+	if r.op.Snapshot == nil || r.op.Snapshot.ScheduledFor == "" {
 		return nil
 	}
 	st := r.env.Record.State()
 	for _, s := range st.Snapshots.All() {
-		if s.BackupOf != r.inst.UUID || !st.Rotates(s) {
+		if s.ScheduledFor != r.inst.UUID || !st.Rotates(s) {
 			continue
 		}
 		at := disk.At(s.Host, s.Pool, s.Disk.Path)

@@ -110,7 +110,7 @@ func foundDocument(inst *state.Instance) []byte {
 func (r *Runner) formerFiles(inst *state.Instance) (renames []hypervisor.DiskRename) {
 	recorded, err := r.recordedInstance()
 	if err != nil || inst.Found == nil ||
-		r.op.Action != state.RestoreDomain && r.op.Action != state.Create && !r.op.Kind.FromDead() {
+		r.op.Action != state.RecreateDomain && r.op.Action != state.Create && !r.op.Kind.FromDead() {
 		return nil
 	}
 	lineages := map[string][]string{} // the files in the trash, by the first path of their disk

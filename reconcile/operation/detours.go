@@ -39,14 +39,14 @@ func DetourOf(st state.State, op *state.Operation) (why transfer.Detour) {
 			from.Digest = image.Digest
 			consider(from, shelved.Instance.Pool)
 		}
-	case op.Kind == state.FromBackup && op.Backup.Snapshot != nil && in != nil:
+	case op.Kind == state.Restore && op.Backup.Snapshot != nil && in != nil:
 		s := op.Backup.Snapshot
 		replaced, _ := s.AsBackup().Replacements(in, op.Backup.Disk) // Without them, the restore copies nothing.
 		for _, one := range replaced {
 			p, _ := s.Part(one.From.Name)
 			consider(snapshotSource(s, p), in.PoolOf(one.To.Disk))
 		}
-	case op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere && !op.OntoReplica:
+	case op.Kind == state.Restore || op.Kind == state.RestoreElsewhere && !op.OntoReplica:
 		for _, id := range op.Backup.IDs {
 			if b, ok := st.Backups.Get(id); ok && len(b.Disks) > 0 {
 				chain, _ := st.Chain(b)

@@ -118,7 +118,7 @@ func (w *guestWatch) look(ctx context.Context, want state.Watch) (lack string, e
 		lack, err = "it has rebooted", w.serial.restart(ctx, w.r)
 	case want.Ready != nil:
 		lack, err = w.probe(ctx, want.Ready)
-	case w.seenReboots > 1 || w.seenReboots > 0 && w.r.op.Action != state.Rebuild:
+	case w.seenReboots > 1 || w.seenReboots > 0 && w.r.op.Action != state.RebuildOrRestore:
 		return fail("rebooted") // A rebuilt guest may reboot once, as many images do on first boot.
 	}
 	if lack != "" {

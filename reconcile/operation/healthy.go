@@ -38,7 +38,7 @@ func needsNoHealthWatch(_ context.Context, r *Runner) (bool, error) {
 // watchHealth fails if the guest has to go back to its old disks or size, or if it has no new ones to keep. Otherwise
 // the operation goes on, and the record ends it as failed.
 func watchHealth(ctx context.Context, r *Runner) error {
-	renews := r.op.Action == state.Rebuild || r.op.Action == state.Resize
+	renews := r.op.Action == state.RebuildOrRestore || r.op.Action == state.Resize
 	lack, isKnown := r.op.Lack()
 	if !isKnown {
 		var err error
@@ -103,8 +103,9 @@ func (r *Runner) watch() state.Watch {
 // isSuperseded reports whether another rebuild of the guest waits for this one, so that its readiness doesn't matter.
 func (r *Runner) isSuperseded() bool {
 	st := r.env.Record.State()
-	return r.op.Action == state.Rebuild && slices.ContainsFunc(st.WithDependents([]string{r.op.ID}), func(id string) bool {
+	isNext := func(id string) bool {
 		next, _ := st.Operations.Get(id)
-		return id != r.op.ID && next.Action == state.Rebuild && next.Instance == r.addressIn(st)
-	})
+		return id != r.op.ID && next.Action == state.RebuildOrRestore && next.Instance == r.addressIn(st)
+	}
+	return r.op.Action == state.RebuildOrRestore && slices.ContainsFunc(st.WithDependents([]string{r.op.ID}), isNext)
 }

@@ -54,7 +54,7 @@ func remakeLostFiles(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	if r.op.Action == state.Rebuild && r.shouldStart() && !r.isCommitted("was-on") {
+	if r.op.Action == state.RebuildOrRestore && r.shouldStart() && !r.isCommitted("was-on") {
 		if err := r.commitStep(ctx, "was-on"); err != nil {
 			return err
 		}

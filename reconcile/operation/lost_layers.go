@@ -151,7 +151,7 @@ func (r *Runner) checkLayersAbove(ctx context.Context, host spec.Address, all []
 	}
 	advice := fmt.Sprintf("If the guest last ran on it, merge it on %s with `qemu-img commit -b %s %s`. Then delete "+
 		"that overlay, and apply again", r.hostName(host), file, top)
-	if r.op.Action == state.RestoreDomain {
+	if r.op.Action == state.RecreateDomain {
 		advice = advise.Resolve(r.address()) + ". Or by hand: " + advice
 	}
 	return overlayError{fmt.Errorf("%w: %s is an overlay on its disk %s, as after an external snapshot. %s",

@@ -64,7 +64,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 	case d != nil:
 		return r.guest().CheckDisksInUse(ctx, in.Host, d)
 	case r.op.Kind.FromDead() && (err == nil || isSilent(err)),
-		(r.op.Action == state.RestoreDomain || r.op.Recovery != nil && inst == r.inst) && err == nil:
+		(r.op.Action == state.RecreateDomain || r.op.Recovery != nil && inst == r.inst) && err == nil:
 		return r.checkNoOverlay(ctx, in, inst)
 	}
 	return err

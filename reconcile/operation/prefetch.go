@@ -29,8 +29,8 @@ func ImagesToFetch(st state.State, op *state.Operation) []spec.Address {
 		}
 	case op.Action == state.Rescue && op.Build != nil:
 		images = append(images, op.Build.Rescue)
-	case (op.Action == state.Create || op.Action == state.Rebuild) && op.Build != nil:
-		if setup = cmp.Or(setup, op.Build.Setup); !op.Kind.Returns() && op.Kind != state.FromBackup {
+	case (op.Action == state.Create || op.Action == state.RebuildOrRestore) && op.Build != nil:
+		if setup = cmp.Or(setup, op.Build.Setup); !op.Kind.Returns() && op.Kind != state.Restore {
 			images = append(images, op.Build.Image)
 		}
 	case recorded && op.Kind == state.RebuildElsewhere:

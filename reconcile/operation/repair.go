@@ -80,7 +80,7 @@ type Repair struct{ r *Runner }
 // NewRepair returns a Repair that gives a recorded instance the host and the disks of in.
 func NewRepair(env *Env, in *state.Instance, epoch uint64) (Repair, error) {
 	r, err := NewRunner(env, state.Operation{
-		Action: state.RestoreDomain, Instance: in.Address, To: in.Host, Epoch: epoch, Request: "resolve",
+		Action: state.RecreateDomain, Instance: in.Address, To: in.Host, Epoch: epoch, Request: "resolve",
 	}, ResumedRun, nil)
 	if err == nil {
 		r.inst = new(*in)

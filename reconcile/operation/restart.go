@@ -42,7 +42,7 @@ func (r *Runner) prepareRestart(ctx context.Context) (err error) {
 	switch next := r.findRestart(); {
 	case next == nil:
 		err = fmt.Errorf("%w: %s is left running, because its restart was withdrawn", ErrInvalid, r.inst.Address)
-	case next.Action == state.Rebuild && next.Kind == "":
+	case next.IsRebuild():
 		_, err = r.ensureImageOn(ctx, r.inst.Host, next.Build.Image)
 	case next.Action == state.Rescue:
 		_, err = r.ensureImageOn(ctx, r.inst.Host, next.Build.Rescue)

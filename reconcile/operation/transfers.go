@@ -23,7 +23,7 @@ func (r *Runner) transfers() *transfer.Env {
 // copierUUID is the guest's UUID if possible, because hosts keep a log for each. Ending the copiers of a guest's UUID
 // ends the guest's own mirrors too, so an operation that mirrors needs another.
 func (r *Runner) copierUUID() string {
-	if r.releasesGuest() {
+	if r.op.IsBackup() {
 		return r.backupCopierUUID()
 	}
 	if r.inst == nil || r.op.Kind == state.Live || r.op.Action == state.MoveDisks {

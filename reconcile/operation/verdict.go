@@ -88,10 +88,10 @@ func (r *Runner) checkObstacles(ctx context.Context, g *portability.Guest) error
 	if o := v.Obstacles.To(state.AbilitiesFor(r.op.Action, r.op.Kind, running)...); o != nil {
 		return fmt.Errorf("%w: %s %s", ErrInvalid, r.inst.Address, o)
 	}
-	if r.op.Action == state.TakeSnapshot {
+	if r.op.Action == state.SnapshotOrBackup {
 		for _, clause := range g.NotInCopies() {
 			r.warn(fmt.Sprintf("the copy of %s holds only the present state of its disks: %s", r.inst.Address, clause))
-			if r.op.Kind == state.Elsewhere {
+			if r.op.IsBackup() {
 				r.warn("`virsh snapshot-revert` can kill a guest that has backups: first shut it down, and remove the " +
 					"disk's bitmaps with `qemu-img bitmap --remove`")
 			}

@@ -9,18 +9,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// volumeFromSnapshotSteps give a new or an unattached volume a file with the content of a snapshot's disk. As in an
+// fillVolumeSteps give a new or an unattached volume a file with the content of a snapshot's disk. As in an
 // import, each attempt has its own file.
-func volumeFromSnapshotSteps() []Step {
+func fillVolumeSteps() []Step {
 	return []Step{
 		{Name: "fill", Does: "Copy the disk of a snapshot or backup into a new file of the volume's size.",
-			Do: fillFromSnapshot, Undo: retireFiles, Committed: true, Final: true},
+			Do: fillFromSnapshotOrBackup, Undo: retireFiles, Committed: true, Final: true},
 		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelFilledVolume},
 	}
 }
 
 func restoreVolumeSteps() []Step {
-	return append(volumeFromSnapshotSteps(), Step{
+	return append(fillVolumeSteps(), Step{
 		Name: "unlabel", Does: "Delete the label of the old file, which goes to the trash.",
 		Do: func(ctx context.Context, r *Runner) error {
 			return r.deleteOldLabel(ctx, r.refOf(r.inst.Host, r.inst.Disks[0]))
@@ -29,7 +29,7 @@ func restoreVolumeSteps() []Step {
 	})
 }
 
-func fillFromSnapshot(ctx context.Context, r *Runner) error {
+func fillFromSnapshotOrBackup(ctx context.Context, r *Runner) error {
 	if err := retireFiles(ctx, r); err != nil {
 		return err
 	}

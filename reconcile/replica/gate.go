@@ -118,7 +118,7 @@ func (t *Rounds) TakeGuest(ctx context.Context, g hostwork.Guest, op *state.Oper
 	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) {
 		job, reading = s.job, s.reading
 		if reading != nil {
-			s.isQuiet, s.gaveWay = false, s.gaveWay || op.MakesBackup()
+			s.isQuiet, s.gaveWay = false, s.gaveWay || op.IsScheduledCopy()
 		}
 	})
 	if op.OntoReplica {
@@ -208,7 +208,7 @@ func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error
 func (t *Rounds) Await(ctx context.Context, op *state.Operation) error {
 	st := t.env.Record.State()
 	in, ok := st.Instances.Get(string(op.Instance))
-	if !ok || op.Phase != state.Pending || !op.MakesBackup() || st.ReplicaOf(in) == nil {
+	if !ok || op.Phase != state.Pending || !op.IsScheduledCopy() || st.ReplicaOf(in) == nil {
 		return nil
 	}
 	for other := range st.Open() {

@@ -120,7 +120,7 @@ func (c *checker) checkRestorable(i *spec.Instance) {
 		return
 	}
 	const summary = "No backup to restore from"
-	if !i.Backup.Elsewhere() {
+	if !i.Backup.HasPlace() {
 		c.fail("on_host_loss", summary,
 			"on_host_loss = \"restore\" needs a replica block, or a backup block with a folder or a shared pool.")
 	} else if pool := lookupElement[spec.Pool](c.ev, i.Backup.Pool); pool != nil && !pool.Shared {

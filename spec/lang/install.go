@@ -132,7 +132,7 @@ func (c *checker) checkBootVolume(i *spec.Instance) {
 	case i.Image != "":
 		c.fail("image", "Invalid value for image",
 			"The instance boots from %s and has no root disk. Move image into the volume's block.", boot.Local())
-	case i.Backup != nil && !i.Backup.Elsewhere():
+	case i.Backup != nil && !i.Backup.HasPlace():
 		c.ev.errorOnce(c.blockRange("backup", 0), "Missing argument", fmt.Sprintf("Without folder or pool, only "+
 			"the root disk is copied, and an instance that boots from %s has none. Add one of them.", boot.Local()))
 	}

@@ -127,7 +127,7 @@ func (ev *evaluator) overrideBackup(it *blockItem, sc scope) *spec.Backup {
 	b, before := *inherited, ev.errors
 	copyPlace(&b.Backup, &spec.Backup{})
 	b.StartWithin = 0
-	if backupTable.fill(ev, it.content, sc, &b, allItems); !b.Elsewhere() {
+	if backupTable.fill(ev, it.content, sc, &b, allItems); !b.HasPlace() {
 		copyPlace(&b.Backup, &inherited.Backup)
 	}
 	if b.At != "" {
@@ -168,13 +168,13 @@ func (ev *evaluator) checkBackup(at hcl.Range, b *backupBlock) {
 	case b.Bucket != "" && b.CopyTo == b.Bucket:
 		ev.errorOnce(at, "Invalid value for copy_to", "The backups are in that bucket already. Name another one, or "+
 			"write copy_to = false.")
-	case !b.Elsewhere() && b.CopyTo+b.Key != "":
+	case !b.HasPlace() && b.CopyTo+b.Key != "":
 		ev.errorOnce(at, "No place for backups", "copy_to and encrypt_with need a pool, a folder or a bucket in the "+
 			"backup block. Without one, it takes snapshots of the root disk.")
-	case !b.Elsewhere() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
+	case !b.HasPlace() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
 		ev.errorOnce(at, "No place for backups", "full_every, keep_daily, keep_weekly and keep_monthly need "+
 			"a pool or a folder in the backup block. Without one, it takes snapshots of the root disk.")
-	case !b.Elsewhere() && b.VerifyBudget > 0:
+	case !b.HasPlace() && b.VerifyBudget > 0:
 		ev.errorOnce(at, "No place for backups", "verify_budget needs a pool, a folder or a bucket in the backup block. "+
 			"Without one, it takes snapshots of the root disk.")
 	}

@@ -139,7 +139,7 @@ func (ev *evaluator) resolveVolumeBackups(s *spec.Spec, holders map[spec.Address
 			continue
 		}
 		v.Backup = ev.resolveBackup(own)
-		if v.Backup == nil || v.Backup.Elsewhere() {
+		if v.Backup == nil || v.Backup.HasPlace() {
 			continue
 		}
 		v.Backup = nil

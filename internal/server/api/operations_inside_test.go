@@ -15,7 +15,7 @@ func TestANightOfBackupsHidesNoOtherOperation(t *testing.T) {
 	for phase, n := range map[state.Phase]int{state.Running: 3, state.Failed: 4, state.Pending: 50, state.Done: 50} {
 		for range n {
 			all = append(all, &state.Operation{
-				ID: fmt.Sprint("2-", len(all)), Action: state.TakeSnapshot, Kind: state.Elsewhere, Phase: phase,
+				ID: fmt.Sprint("2-", len(all)), Action: state.SnapshotOrBackup, Kind: state.MakeBackup, Phase: phase,
 				Ended: time.Unix(1, 0),
 			})
 		}

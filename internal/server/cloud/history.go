@@ -22,7 +22,7 @@ type Action struct {
 // actionNames are Nova's names for the operations that it calls otherwise.
 var actionNames = map[state.Action]string{
 	state.Terminate: "delete", state.Confirm: "confirmResize", state.Revert: "revertResize",
-	state.TakeSnapshot: "createImage", state.Attach: "attach_volume", state.Detach: "detach_volume",
+	state.SnapshotOrBackup: "createImage", state.Attach: "attach_volume", state.Detach: "detach_volume",
 }
 
 var migrationNames = map[state.Kind]string{

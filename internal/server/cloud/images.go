@@ -254,8 +254,8 @@ func (v *View) fixedProperties(image *Image) map[string]string {
 	}
 	if s := image.Snapshot; s != nil {
 		all[PropertyImageType] = "snapshot"
-		if in, ok := v.State.Instances.Get(string(s.Instance)); s.BackupOf != "" {
-			all[PropertyImageType], all[PropertyInstance] = "backup", s.BackupOf
+		if in, ok := v.State.Instances.Get(string(s.Instance)); s.ScheduledFor != "" {
+			all[PropertyImageType], all[PropertyInstance] = "backup", s.ScheduledFor
 		} else if ok && !in.CreatedAt.After(s.At) { // A later instance may have its address.
 			all[PropertyInstance] = in.UUID
 		}
@@ -319,7 +319,7 @@ func (v *View) snapshotsInWork() map[spec.Address]*state.Operation {
 	}
 	all := map[spec.Address]*state.Operation{}
 	for _, op := range v.State.Operations.All() {
-		if op.Action == state.TakeSnapshot && op.Snapshot != nil && !op.Phase.Final() {
+		if op.IsSnapshot() && op.Snapshot != nil && !op.Phase.Final() {
 			all[op.Snapshot.Address] = op
 		}
 	}

@@ -44,9 +44,9 @@ const (
 var tasksOfActions = map[state.Action]Task{
 	state.Create: TaskSpawn, state.Terminate: TaskDelete, state.StartUp: TaskStart, state.Stop: TaskStop,
 	state.Pause: TaskPause, state.Resume: TaskResume, state.Suspend: TaskSuspend, state.Reboot: TaskReboot,
-	state.Rebuild: TaskRebuild, state.Resize: TaskResize, state.Revert: TaskRevert, state.Confirm: TaskConfirm,
+	state.RebuildOrRestore: TaskRebuild, state.Resize: TaskResize, state.Revert: TaskRevert, state.Confirm: TaskConfirm,
 	state.Migrate: TaskMigrate, state.Rescue: TaskRescue, state.Unrescue: TaskUnrescue, state.Shelve: TaskShelve,
-	state.TakeSnapshot: TaskSnapshot,
+	state.SnapshotOrBackup: TaskSnapshot,
 }
 
 // tasksOfKinds take precedence over tasksOfActions.

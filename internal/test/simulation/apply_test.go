@@ -133,7 +133,7 @@ func planAndApprove(
 // emptyingActions take a guest off a host. An evacuated one is then brought to the state and size that its own stack
 // wants.
 var emptyingActions = []state.Action{
-	state.Migrate, state.RestoreDomain, state.StartUp, state.Pause, state.Suspend, state.Rescue, state.Unrescue,
+	state.Migrate, state.RecreateDomain, state.StartUp, state.Pause, state.Suspend, state.Rescue, state.Unrescue,
 	state.Resize,
 }
 
@@ -141,7 +141,7 @@ var emptyingActions = []state.Action{
 func (s *simulation) checkOwnership(part *spec.Spec, plan *plan.Plan) {
 	moved, drained := map[spec.Address]bool{}, map[spec.Address]bool{}
 	for _, op := range plan.Operations {
-		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RestoreDomain
+		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RecreateDomain
 		movesLater := func(next state.Operation) bool { return next.Instance == op.Instance && next.Action == state.Migrate }
 		drains := !part.Tenant && (op.Overrules || op.Action == state.CopyShelvedImages ||
 			op.Action == state.PutBack && slices.ContainsFunc(plan.Operations, movesLater) ||

@@ -178,9 +178,9 @@ func (r *recorder) addGuestTerms(c *judge.Consent, st state.State, op *state.Ope
 		c.GivesUp = identifyDisks(in.UUID, in.OwnDisks())
 	case op.Action == state.Rescue:
 		c.Replaces = empty(hypervisor.DiskRescue)
-	case op.Kind == state.FromBackup, op.Kind == state.RestoreElsewhere:
+	case op.IsRestore():
 		c.Replaces = r.describeRestore(st, op, in)
-	case op.Action == state.Rebuild:
+	case op.Action == state.RebuildOrRestore:
 		c.Replaces = empty(hypervisor.DiskRoot)
 	case op.Kind == state.Rebuilt:
 		c.Replaces = describeSwaps(st, op, in)
@@ -284,7 +284,7 @@ func (r *recorder) addFirmwareTerms(c *judge.Consent, st state.State, op *state.
 	isNewer := func(f *state.Firmware) bool { return f.Newer }
 	hasLostHost := op.Kind.FromDead() || op.Kind.Returns() && (len(st.AllFirmware(in.UUID, state.FirmwareLeft)) > 0 ||
 		slices.ContainsFunc(st.AllFirmware(in.UUID, state.FirmwareAside), isNewer))
-	if hasLostHost || op.Kind == state.FromBackup || op.Kind == state.Rebuilt {
+	if hasLostHost || op.Kind == state.Restore || op.Kind == state.Rebuilt {
 		c.Rewinds = parts
 	}
 	if saved := st.FirmwareOf(in.UUID); hasLostHost && (saved == nil || !saved.Variables.IsSaved()) {

@@ -53,7 +53,7 @@ func (s *simulation) isSentToResolve(in *state.Instance) bool {
 		return false
 	}
 	for _, op := range s.newestRecord().Operations.All() {
-		if op.Phase == state.Failed && op.Instance == in.Address && op.Action == state.RestoreDomain {
+		if op.Phase == state.Failed && op.Instance == in.Address && op.Action == state.RecreateDomain {
 			return true
 		}
 	}

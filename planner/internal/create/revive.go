@@ -129,7 +129,7 @@ func (c *Creator) withIdentity(b *state.Instance, r *input.Revival) *state.Insta
 
 // fillFromBackup makes the job that creates an instance take its disks from a backup.
 func fillFromBackup(j *draft.Job, r *input.Revival) {
-	j.Op.Kind, j.Op.Backup, j.Op.Reason = state.FromBackup, r.Job, guard.RevivalReason(r)
+	j.Op.Kind, j.Op.Backup, j.Op.Reason = state.Restore, r.Job, guard.RevivalReason(r)
 	details := slices.DeleteFunc(j.Change.Details, func(text string) bool { return text == emptyDisk })
 	j.Change.Reason, j.Change.Details = j.Op.Reason, slices.Concat(r.Details, details)
 }

@@ -266,7 +266,7 @@ func (c *comparison) withdrawRebuilds() {
 		return
 	}
 	withdrawn := c.draft.RemoveJobs(func(j *draft.Job) bool {
-		return !j.Approved && j.Op.Action == state.Rebuild &&
+		return !j.Approved && j.Op.Action == state.RebuildOrRestore &&
 			(j.Op.Reason.Code == plan.ReasonImageChanged || j.Op.Reason.Code == plan.ReasonUserData) &&
 			c.draft.RefusedIn(j.Op.Instance.Block()) != ""
 	})

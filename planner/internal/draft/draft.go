@@ -100,7 +100,7 @@ func (d *Draft) StampAgain(inst *fleet.Instance) {
 // Postpone tells, in the line of a missing domain that is defined again, of a change that has to wait for that.
 func (d *Draft) Postpone(a spec.Address, change string) {
 	for _, j := range d.tracked[a] {
-		if j.Op.Action == state.RestoreDomain {
+		if j.Op.Action == state.RecreateDomain {
 			j.Change.Details = append(j.Change.Details, change+" is for the next apply")
 		}
 	}
@@ -112,6 +112,11 @@ func (d *Draft) Track(a spec.Address, j *Job) { d.tracked[a] = append(d.tracked[
 // JobsOf returns the tracked jobs of an instance, volume or host: the unfinished approved ones, and the new ones that
 // change an existing instance.
 func (d *Draft) JobsOf(a spec.Address) []*Job { return d.tracked[a] }
+
+// RebuildsOrRestores reports whether a job gives an instance new disks on its host.
+func (d *Draft) RebuildsOrRestores(a spec.Address) bool {
+	return slices.ContainsFunc(d.JobsOf(a), func(j *Job) bool { return j.Op.Action == state.RebuildOrRestore })
+}
 
 // SnapshotJob returns the job that takes a snapshot, or nil.
 func (d *Draft) SnapshotJob(a spec.Address) *Job {

@@ -22,7 +22,7 @@ func (j *Job) TakesGuestAway() bool {
 	case state.Reboot, state.Resize, state.Migrate:
 		return true
 	}
-	return j.Op.Action == state.Rebuild && j.Op.Kind == "" // A restore or a revert must never wait for another guest.
+	return j.Op.IsRebuild() // A restore or a revert must never wait for another guest.
 }
 
 // StartsGuest reports whether the job makes a guest run that was not running.

@@ -35,7 +35,7 @@ var predicates = []struct {
 	{"ignores-disks", func(j *Job) bool { return j.Op.Action.IgnoresDisks() }},
 	{"uses-recorded-disks", func(j *Job) bool { return j.Op.Action.UsesRecordedDisks() }},
 	{"cancels-backup", func(j *Job) bool {
-		backup := &state.Operation{Action: state.TakeSnapshot, Kind: state.Elsewhere, Backup: &state.BackupJob{}}
+		backup := &state.Operation{Action: state.SnapshotOrBackup, Kind: state.MakeBackup, Backup: &state.BackupJob{}}
 		return state.State{Level: state.Level}.GivesWay(backup, &j.Op)
 	}},
 }

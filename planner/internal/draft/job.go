@@ -98,10 +98,10 @@ func hasSpace(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
 // Noun returns the job's name in messages. That is its action, except for backups and restores, which reuse other
 // actions.
 func (j *Job) Noun() string {
-	switch j.Op.Kind {
-	case state.FromBackup, state.RestoreElsewhere:
+	switch {
+	case j.Op.IsRestore():
 		return string(plan.AskRestore)
-	case state.Elsewhere:
+	case j.Op.IsBackup():
 		return string(plan.AskBackup)
 	}
 	return string(j.Op.Intent())

@@ -86,7 +86,7 @@ func (r *review) predict(
 	b, isEdited := edited[a]
 	want := r.given.Index.Instances[a]
 	have, isRecorded := r.given.State.Instances.Get(string(a))
-	if op.Build != nil && (op.Action == state.Rebuild || !isRecorded) {
+	if op.Build != nil && (op.Action == state.RebuildOrRestore || !isRecorded) {
 		have = op.Build
 	}
 	switch keep := r.given.RemovedBlock(a); {
@@ -104,7 +104,7 @@ func (r *review) predict(
 	_, hasNewImage := edited[want.Image]
 	_, hasNewFlavor := edited[want.Flavor]
 	switch {
-	case isEdited && op.Action != state.Rebuild && r.given.RebuildsForUserData(want),
+	case isEdited && op.Action != state.RebuildOrRestore && r.given.RebuildsForUserData(want),
 		isEdited && have == op.Build && want.UserDataRebuildOnChange &&
 			!r.given.HasUserData(want, state.FingerprintOf(have.UserData)),
 		(isEdited || hasNewImage) && have.Found == nil && !have.IsVolumeBacked() && len(images.Diff(r.given, inst)) > 0:

@@ -93,7 +93,7 @@ func warnOtherDisksStay(
 		switch in, _ := given.State.Instances.Get(string(a)); {
 		case !in.KeepsProperties || given.State.Compare(in, image) == state.SameImage:
 			reached = append(reached, a)
-		case !slices.ContainsFunc(out.JobsOf(a), func(j *draft.Job) bool { return j.Op.Action == state.Rebuild }):
+		case !out.RebuildsOrRestores(a):
 			kept = append(kept, a)
 		}
 	}

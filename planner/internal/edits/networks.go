@@ -187,7 +187,7 @@ func warnFirstBoot(out *draft.Draft, n *spec.Network, first []string, guests []*
 	var rewritten, others []*state.Instance
 	for _, in := range guests {
 		if slices.ContainsFunc(out.JobsOf(in.Address), func(j *draft.Job) bool {
-			return j.Op.Action == state.Rewire || j.Op.Action == state.Rebuild
+			return j.Op.Action == state.Rewire || j.Op.Action == state.RebuildOrRestore
 		}) && in.Found == nil {
 			rewritten = append(rewritten, in)
 		} else {

@@ -23,7 +23,7 @@ func newProtections(was, is *spec.Spec, blocks []specdiff.Block) *protections {
 	}
 	for i := range is.Instances {
 		for _, at := range is.Instances[i].Attach {
-			p.covered[at.Volume] = is.Instances[i].Backup.Elsewhere()
+			p.covered[at.Volume] = is.Instances[i].Backup.HasPlace()
 		}
 	}
 	for _, g := range was.Groups {
@@ -164,7 +164,7 @@ func (w weakenings) compareBackups(old, now *spec.Backup) {
 	w.note(now.Interval > old.Interval, "backup", "it is backed up less often")
 	w.note(old.Key != "" && now.Key == "", "backup", "its backups may be stored unencrypted")
 	w.note(old.Bucket+old.CopyTo != "" && now.Bucket+now.CopyTo == "", "backup", "its backups no longer go to a bucket")
-	w.note(old.Elsewhere() && !now.Elsewhere(), "backup", "only its root disk is copied, within its own pool")
+	w.note(old.HasPlace() && !now.HasPlace(), "backup", "only its root disk is copied, within its own pool")
 	w.note(now.Keep < old.Keep || now.KeepDaily < old.KeepDaily || now.KeepWeekly < old.KeepWeekly ||
 		now.KeepMonthly < old.KeepMonthly, "backup", "fewer backups are kept, and the others will be deleted")
 }

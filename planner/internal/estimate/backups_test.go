@@ -22,7 +22,7 @@ func TestBackupsAreMeasuredByEarlierOnes(t *testing.T) {
 	}
 	parent := ""
 	for night, c := range []struct{ want, made int64 }{{4000, 100}, {100, 2}, {2, 3}, {105, 1}} {
-		if got := measure(state.TakeSnapshot, state.Elsewhere, state.BackupJob{Store: store}); got != c.want {
+		if got := measure(state.SnapshotOrBackup, state.MakeBackup, state.BackupJob{Store: store}); got != c.want {
 			t.Errorf("night %d: %d bytes, want %d", night, got, c.want)
 		}
 		b := &state.Backup{ID: fmt.Sprint(night), UUID: "u", At: time.Unix(int64(night), 0), Store: store, Parent: parent,
@@ -30,7 +30,8 @@ func TestBackupsAreMeasuredByEarlierOnes(t *testing.T) {
 		st.Backups, parent = st.Backups.With(b.ID, b), b.ID
 	}
 	for disk, want := range map[string]int64{"": 102, "root": 102, "other": 0} {
-		if got := measure(state.Rebuild, state.FromBackup, state.BackupJob{IDs: []string{"1"}, Disk: disk}); got != want {
+		job := state.BackupJob{IDs: []string{"1"}, Disk: disk}
+		if got := measure(state.RebuildOrRestore, state.Restore, job); got != want {
 			t.Errorf("a restore of %q: %d bytes, want %d", disk, got, want)
 		}
 	}
@@ -41,7 +42,7 @@ func TestBackupsShareTheControllersLink(t *testing.T) {
 		table := newTimetable(&state.Desired{Spec: &spec.Spec{}}, 4)
 		for i := range 4 {
 			c.host, c.disks = spec.Address(fmt.Sprint(i)), 100*bytesPerSecond
-			table.add(&state.Operation{Action: state.TakeSnapshot, Kind: state.Elsewhere}, c)
+			table.add(&state.Operation{Action: state.SnapshotOrBackup, Kind: state.MakeBackup}, c)
 		}
 		if got := int(table.seconds()); got != want {
 			t.Errorf("%+v: got %d s", c, got)

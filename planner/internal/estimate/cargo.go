@@ -41,7 +41,7 @@ func (m meter) cargoOf(op *state.Operation) (c cargo) {
 				c.addDisk(cmp.Or(image.FileBytes, image.Disk.Bytes))
 			}
 		}
-	case op.Backup != nil && op.Kind == state.Elsewhere:
+	case op.Backup != nil && op.IsBackup():
 		return m.backupCargo(op)
 	case op.Backup != nil && op.Action != state.TendBackups && len(op.Backup.IDs) == 1:
 		return m.restoreCargo(op.Backup)
@@ -137,12 +137,12 @@ func copies(op *state.Operation, in *state.Instance, i int) bool {
 		return slices.Contains(in.DisksOutside(op.Pool), i)
 	case op.Action == state.Shelve, op.Kind == state.Revertible:
 		return !d.IsVolume()
-	case op.Action != state.TakeSnapshot:
-		return false
+	case !op.IsSnapshot():
+		return op.IsBackup()
 	case op.Kind == state.OfDisks:
 		return !in.PoolOf(d).Traits().InstantSnapshots
 	default:
-		return op.Kind == state.Elsewhere || d.Boots()
+		return d.Boots()
 	}
 }
 

@@ -34,7 +34,7 @@ func TestCargoFollowsWhatDisksHold(t *testing.T) {
 		"zeros kept": {state.Migrate, state.Cold, preallocated, true, 1},
 		"evacuated":  {state.Migrate, state.Evacuate, inspected, false, 0},
 		"shelved":    {state.Shelve, "", inspected, false, 23},
-		"backed up":  {state.TakeSnapshot, state.Elsewhere, observed.Fleet{Hosts: listed}, false, 2},
+		"backed up":  {state.SnapshotOrBackup, state.MakeBackup, observed.Fleet{Hosts: listed}, false, 2},
 		"stopped":    {state.Stop, "", inspected, false, 0},
 	} {
 		in := &state.Instance{

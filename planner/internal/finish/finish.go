@@ -153,7 +153,7 @@ func summarize(given *input.Given, p *plan.Plan) {
 			s.Evacuate++
 		case plan.ActRestart, plan.ActReboot:
 			s.Restart++
-		case plan.ActContinue, plan.ActUpload, plan.ActBackup, plan.ActPrecache:
+		case plan.ActContinue, plan.ActUpload, plan.ActScheduledCopy, plan.ActPrecache:
 		default:
 			s.Change++
 		}

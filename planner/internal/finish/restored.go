@@ -56,7 +56,7 @@ func describeHeldStarts(given *input.Given, p *plan.Plan) []string {
 // affectsGuest reports whether a change starts, stops, moves, changes or ends a guest or its data.
 func affectsGuest(ch *plan.Change) bool {
 	switch ch.Action {
-	case plan.ActContinue, plan.ActBackup, plan.ActPrecache, plan.ActClaim:
+	case plan.ActContinue, plan.ActScheduledCopy, plan.ActPrecache, plan.ActClaim:
 		return false
 	}
 	return len(ch.Operations) > 0 || ch.Action == plan.ActDiscard || ch.Address.Kind() == "instance" && !ch.IsBlockEdit()

@@ -83,7 +83,7 @@ func RebuildObjection(st state.State, inst *fleet.Instance) string {
 	}
 	for _, in := range st.Setbacks() {
 		block := st.Desired.Index.Instances[in.Address]
-		if block != nil && in.Setback.HasHalted() && in.Setback.Action == state.Rebuild &&
+		if block != nil && in.Setback.HasHalted() && in.Setback.Action == state.RebuildOrRestore &&
 			st.UpdateScope(block) == st.UpdateScope(inst.Want) {
 			return fmt.Sprintf("%s shouldn't be rebuilt while its rollout is halted: "+
 				"take back or mend the edit that %s failed with", inst.Address(), in.Address)
@@ -123,7 +123,7 @@ func refuseCommand(out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
 	case ask.Action == plan.AskRestore:
 		return RefuseRestore(out, inst)
 	case ask.Action == plan.AskSnapshot:
-		return RefuseObstacle(out, inst, state.CanSnapshot)
+		return RefuseObstacle(out, inst, state.CanCopyDisks)
 	case RefuseLocked(out, inst, inst.Want.Locked, string(ask.Action)):
 		return true
 	}

@@ -53,7 +53,7 @@ func RefuseRestore(out *draft.Draft, inst *fleet.Instance) bool {
 
 // RefuseReplacingDisks refuses a restore, on any host, if the guest's disks can't or mustn't be replaced.
 func RefuseReplacingDisks(out *draft.Draft, inst *fleet.Instance) bool {
-	if RefuseObstacle(out, inst, state.CanSnapshot) {
+	if RefuseObstacle(out, inst, state.CanCopyDisks) {
 		return true
 	}
 	if !inst.Want.Lifecycle.PreventDestroy {

@@ -86,7 +86,7 @@ func describeFirmwareOf(given *input.Given, op *state.Operation) (all []string) 
 	switch {
 	case !ok:
 		return nil
-	case (op.Kind == state.FromBackup || op.Kind == state.RestoreElsewhere) && op.RestoresFirmware(in):
+	case op.IsRestore() && op.RestoresFirmware(in):
 		all = describeRestoredFirmware(given, op, in)
 	case op.Kind.FromDead():
 		s := FindSavedFirmware(given, in)
@@ -96,7 +96,7 @@ func describeFirmwareOf(given *input.Given, op *state.Operation) (all []string) 
 		if f := st.RevertedFirmware(op); f.HasContent() {
 			all = []string{fmt.Sprintf("with its %s of %s", f.Noun(), phrase.Time(f.AsOf()))}
 		}
-	case op.Action == state.RestoreDomain && st.FirmwareOf(in.UUID).HasContent():
+	case op.Action == state.RecreateDomain && st.FirmwareOf(in.UUID).HasContent():
 		f := st.FirmwareOf(in.UUID)
 		saved := SavedFirmware{Noun: f.Noun(), At: f.AsOf()}
 		all = []string{"unless its host has newer: " + saved.Describe(given.Now)[0]}

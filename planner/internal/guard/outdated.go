@@ -36,9 +36,9 @@ func RefuseOutdatedDisks(given *input.Given, hosts *fleet.Hosts, out *draft.Draf
 // reliesOnRecord reports whether an operation uses a disk whose file no domain confirms.
 func reliesOnRecord(op *state.Operation) bool {
 	if op.Volume == nil {
-		return op.Action == state.Create || op.Action == state.RestoreDomain
+		return op.Action == state.Create || op.Action == state.RecreateDomain
 	}
-	isBackupOfAttached := op.Kind == state.Elsewhere && op.Volume.Instance != ""
+	isBackupOfAttached := op.IsBackup() && op.Volume.Instance != ""
 	return op.Action == state.Attach || op.Instance == "" && !isBackupOfAttached
 }
 

@@ -66,7 +66,7 @@ func RefuseRestartsWithoutPool(given *input.Given, out *draft.Draft) {
 			m := plan.Message{Code: plan.CodePoolIdle, Address: in.Address, Blocks: len(given.Options.Asks) > 0,
 				Summary: fmt.Sprintf("%s is left running, because it couldn't start again: pool %s of %s ",
 					in.Address, pool.Dir(), given.HostName(in.Host))}
-			isReplaced := j.Op.Action == state.Rebuild && given.AskFor(in.Address) != nil
+			isReplaced := j.Op.Action == state.RebuildOrRestore && given.AskFor(in.Address) != nil
 			switch p := seen.PoolProblem(pool.Dir()); {
 			case p != nil && pool.Traits().Files && (p.Guarded || p.Lost):
 				m.Summary, m.Detail = m.Summary+p.Clause(), []string{"To mend it, " + p.Fix("")}

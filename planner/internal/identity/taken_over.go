@@ -142,7 +142,7 @@ func (c *checker) undeclaredElements() map[string][]element {
 		add(element{address: v.Address, owner: string(v.Instance), shape: fmt.Sprint(v.MiB())})
 	}
 	for _, s := range g.State.Snapshots.All() {
-		if !s.Asked && !s.Temporary && s.BackupOf == "" {
+		if !s.Asked && !s.Temporary && s.ScheduledFor == "" {
 			add(element{address: s.Address, owner: string(s.Instance + s.Volume)})
 		}
 	}

@@ -80,11 +80,11 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 				want(d.Medium.Image, at, pool)
 			}
 		}
-		if j.Op.Kind == state.FromBackup { // Its root disk needs no image.
+		if j.Op.Kind == state.Restore { // Its root disk needs no image.
 			continue
 		}
 		switch j.Op.Action {
-		case state.Rebuild:
+		case state.RebuildOrRestore:
 			want(j.Op.Build.Image, hosts.Ordinal(j.Op.From), j.Op.Build.Pool)
 		case state.Rescue:
 			if at := hosts.Ordinal(j.Op.From); at >= 0 || j.Op.Build.Pool.Shared {

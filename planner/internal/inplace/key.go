@@ -78,7 +78,7 @@ func (u *Updater) DeliverKeysAfterRestores() {
 		key := u.given.Desired.WantedKey(want)
 		if key == nil || have == nil || have.RecordedStop != nil || want.State != spec.Running && want.State != "" ||
 			want.Locked != "" || u.given.Desired.KeyProblem(want) != "" ||
-			j.Op.Action == state.Rebuild && !j.Change.Interrupts || // It was off.
+			j.Op.Action == state.RebuildOrRestore && !j.Change.Interrupts || // It was off.
 			slices.ContainsFunc(u.draft.JobsOf(have.Address), isDelivery) {
 			continue
 		}

@@ -40,7 +40,7 @@ func (u *Updater) ListOutdated(kept []*fleet.Instance) (all []plan.Outdated) {
 }
 
 func isRebuild(j *draft.Job) bool {
-	return j.Op.Action == state.Rebuild || j.Op.Kind == state.RebuildElsewhere
+	return j.Op.Action == state.RebuildOrRestore || j.Op.Kind == state.RebuildElsewhere
 }
 
 // unseenEdits returns the edited attributes, except those that return to what the guest was built with.

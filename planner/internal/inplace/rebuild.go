@@ -54,7 +54,7 @@ func (u *Updater) planRebuild(inst *fleet.Instance, reason state.Reason, diffs [
 		return nil
 	}
 	inst.Rebuilt = true
-	j := u.draft.Act(inst, state.Rebuild, plan.ActRebuild, reason)
+	j := u.draft.Act(inst, state.RebuildOrRestore, plan.ActRebuild, reason)
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Change.Attributes = diffs
 	j.Change.Details = []string{ // Without the address, the rows of a block stay alike.

@@ -27,7 +27,7 @@ func (u *Updater) FollowSuperseded(inst *fleet.Instance) {
 		u.draft.Warn(plan.Message{Code: plan.CodeSuperseded, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s is being resized for an earlier spec", inst.Address()),
 			Detail:  []string{"That resize runs to its end. The next apply gives it the size that it should have now."}})
-	case op.Action == state.Rebuild && op.Kind == "" && op.Build != nil && op.Recovery == nil && len(jobs) == 1:
+	case op.IsRebuild() && op.Build != nil && op.Recovery == nil && len(jobs) == 1:
 		then.Have = inst.Have.From(op.Build.BuiltFrom())
 		then.Domain = &observed.Domain{Power: observed.PowerRunning}
 		if inst.Have.Stopped {

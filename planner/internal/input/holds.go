@@ -58,7 +58,7 @@ func holdUnaskedObjects(given *Given, listed map[spec.Address]bool) {
 // holdStrays holds a tenant's rows of a table that no object stands for. Snapshots that a command made need none.
 func holdStrays[T any](st state.State, table state.Map[T], tenant string, listed map[spec.Address]bool) {
 	for a, row := range table.Prefix(tenant + "/") {
-		if s, ok := any(row).(*state.DiskSnapshot); ok && (s.Asked || s.BackupOf != "") {
+		if s, ok := any(row).(*state.DiskSnapshot); ok && (s.Asked || s.ScheduledFor != "") {
 			continue
 		}
 		if o, ok := st.Objects.Get(a); !ok || !o.Deleted && (o.Dormant || o.Block == (state.Block{})) {

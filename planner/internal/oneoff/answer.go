@@ -45,7 +45,7 @@ func Answer(
 			guard.ReportNotInTrash(given, out, inst.Address())
 		}
 	case plan.AskSnapshot:
-		if !guard.RefuseObstacle(out, inst, state.CanSnapshot) {
+		if !guard.RefuseObstacle(out, inst, state.CanCopyDisks) {
 			snapshot.TakeOnRequest(given, out, inst, ask)
 		}
 	case plan.AskBackup:

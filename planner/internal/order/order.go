@@ -76,7 +76,7 @@ const firstRank, lastRank = -3, 11
 
 func rankOf(j *draft.Job, paused, takers map[spec.Address][]*draft.Job) int {
 	switch {
-	case j.Op.MakesBackup() && !j.RunsFirst:
+	case j.Op.IsScheduledCopy() && !j.RunsFirst:
 		return 10
 	case j.Op.Action == state.Adopt, j.Op.Action == state.PutBack:
 		return firstRank
@@ -93,9 +93,9 @@ func rankOf(j *draft.Job, paused, takers map[spec.Address][]*draft.Job) int {
 	case j.Op.Action == state.Rewire, j.Op.Action == state.Create, j.Op.Action == state.Redefine,
 		j.Op.Kind == state.OfDisks:
 		return 0
-	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot:
+	case j.Op.Action == state.RecreateDomain, j.Op.Action == state.SnapshotOrBackup:
 		return 1
-	case j.Op.Action == state.Rebuild, draft.Releases(&j.Op):
+	case j.Op.Action == state.RebuildOrRestore, draft.Releases(&j.Op):
 		return 4
 	case j.Op.Action == state.Migrate:
 		return 5

@@ -118,7 +118,7 @@ func mendFirst(given *input.Given, out *draft.Draft, last checks) {
 func isAway(given *input.Given, out *draft.Draft, j *draft.Job) bool {
 	in, exists := given.State.Instances.Get(string(j.Op.Instance))
 	return exists && (in.Setback != nil || out.Unchecked[in.Address] ||
-		!j.Approved && (j.Op.Action == state.StartUp || j.Op.Action == state.RestoreDomain))
+		!j.Approved && (j.Op.Action == state.StartUp || j.Op.Action == state.RecreateDomain))
 }
 
 func markWithDependencies(j *draft.Job, marked map[*draft.Job]bool) {

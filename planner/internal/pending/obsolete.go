@@ -64,13 +64,13 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		return want != nil
 	case state.Resize:
 		return isResizeObsolete(given, op, want)
-	case state.TakeSnapshot:
-		if op.MakesBackup() || op.Kind == state.Elsewhere {
+	case state.SnapshotOrBackup:
+		if op.IsScheduledCopy() || op.IsBackup() {
 			return want == nil || want.Backup == nil
 		}
 		return !op.Snapshot.Asked && given.Index.Images[op.Snapshot.Address] == nil
-	case state.Rebuild:
-		return want == nil || op.Build == nil || isRebuildObsolete(given, op, want)
+	case state.RebuildOrRestore:
+		return want == nil || op.Build == nil || op.IsRebuild() && isRebuildObsolete(given, op, want)
 	case state.Rewire:
 		return want == nil || want.Ignores("nic") || !port.IsWired(given, want, op.Build) ||
 			!port.IsSecurityCurrent(given, want, op.Build) && !want.Ignores("security_groups")
@@ -113,9 +113,6 @@ func isStateChangeObsolete(op *state.Operation, want *spec.Instance) bool {
 // isRebuildObsolete reports whether a pending rebuild was planned for another image or other user data than are wanted,
 // or has lost its reason.
 func isRebuildObsolete(given *input.Given, op *state.Operation, want *spec.Instance) bool {
-	if op.Kind == state.FromBackup {
-		return false
-	}
 	return op.Reason.Code == plan.ReasonUserData && !given.RebuildsForUserData(want) ||
 		want.UserDataRebuildOnChange && !given.HasUserData(want, state.FingerprintOf(op.Build.UserData)) ||
 		len(images.Diff(given, &fleet.Instance{Have: op.Build, Want: want})) > 0
@@ -231,8 +228,8 @@ func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
 		return want == nil
 	}
 	switch op.Action {
-	case state.TakeSnapshot:
-		if op.Kind == state.Elsewhere {
+	case state.SnapshotOrBackup:
+		if op.IsBackup() {
 			return want == nil || want.Backup == nil
 		}
 		if op.Snapshot.Temporary && !op.Snapshot.Asked {

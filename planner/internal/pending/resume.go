@@ -28,7 +28,7 @@ func Resume(
 	for op := range given.State.Open() {
 		switch {
 		case op.IsReleased() && (given.Leaves(plan.ReasonBackup) || len(given.Options.Asks) > 0):
-		case op.MakesBackup() && given.Leaves(plan.ReasonBackup):
+		case op.IsScheduledCopy() && given.Leaves(plan.ReasonBackup):
 			backingUp[op.Subject()] = true
 		case !wouldBeAbandoned(given, op):
 			open = append(open, op)

@@ -201,7 +201,7 @@ func (hs *Handovers) mayWithhold(h *handover, j *draft.Job) bool {
 func (hs *Handovers) findCause(h *handover) string {
 	gives, takes := isPlanned(h.gives), isPlanned(h.takes)
 	isBusy := func(j *draft.Job) bool {
-		return j.Approved || !j.Dropped && (j.Op.Action == state.Create || j.Op.Action == state.RestoreDomain)
+		return j.Approved || !j.Dropped && (j.Op.Action == state.Create || j.Op.Action == state.RecreateDomain)
 	}
 	switch {
 	case gives == takes:

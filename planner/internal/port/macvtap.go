@@ -26,7 +26,7 @@ func WarnMacvtaps(given *input.Given, out *draft.Draft) {
 	for _, j := range out.Jobs {
 		if op := &j.Op; op.Action == state.Create || op.Action == state.Migrate {
 			goesTo[op.Instance] = op.To
-		} else if op.Action == state.TakeSnapshot || op.Action == state.MoveDisks {
+		} else if op.Action == state.SnapshotOrBackup || op.Action == state.MoveDisks {
 			isCopied[op.Instance] = true
 			if op.Volume != nil {
 				isCopied[op.Volume.Address] = true

@@ -144,7 +144,7 @@ func adviseOnImages(given *input.Given, h *fleet.Host, held []string) (advice []
 		case !isSnapshot:
 			advice = append(advice, `Put the host's block back and apply mode = "drain", which copies the images of `+
 				"shelved instances to another host.")
-		case s.Asked || s.BackupOf != "":
+		case s.Asked || s.ScheduledFor != "":
 			advice = append(advice, advise.Command("snapshot delete %s", s.Address)+" gives that snapshot up.")
 		default:
 			advice = append(advice, "To give "+name+" up, remove its block.")

@@ -68,7 +68,7 @@ func Backups(
 func warnDelayed(given *input.Given, out *draft.Draft, backingUp map[spec.Address]bool) {
 	warned, backups := map[spec.Address]bool{}, map[spec.Address]*state.Operation{}
 	for op := range given.State.Open() {
-		if op.MakesBackup() {
+		if op.IsScheduledCopy() {
 			backups[op.Subject()] = op
 		}
 	}
@@ -157,7 +157,7 @@ func dueBackups(
 			continue
 		}
 		obstacle := ""
-		if o := have.Lacks(state.CanSnapshot); o != nil {
+		if o := have.Lacks(state.CanCopyDisks); o != nil {
 			out.WarnUnreached(plan.Message{Code: plan.CodeAdopted, Address: in.Address, Source: in.Source,
 				Summary: fmt.Sprintf("%s gets no %ss, it %s", in.Address, in.Backup.Noun(), o)})
 			obstacle = fmt.Sprintf("it %s", o)
@@ -202,7 +202,7 @@ func (b *backup) isPossible() bool {
 	rescued := b.have.Rescued()
 	for _, j := range b.jobs {
 		switch {
-		case j.Op.Action == state.Shelve, j.Op.Action == state.Rescue, j.Op.MakesBackup():
+		case j.Op.Action == state.Shelve, j.Op.Action == state.Rescue, j.Op.IsScheduledCopy():
 			return false
 		case j.Op.Action == state.Unrescue:
 			rescued = false
@@ -219,12 +219,12 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 	if !b.Last.IsZero() {
 		reason.Message = fmt.Sprintf("the last one is %s old", phrase.Age(given.Now.Sub(b.Last)))
 	}
-	op := state.Operation{Action: state.TakeSnapshot, Instance: b.want.Address, From: b.have.Host, Reason: reason}
+	op := state.Operation{Action: state.SnapshotOrBackup, Instance: b.want.Address, From: b.have.Host, Reason: reason}
 	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(b.have.Size.DiskMiB<<20))
-	if !b.want.Backup.Elsewhere() {
-		op.Snapshot = &state.DiskSnapshot{Address: address, BackupOf: b.have.UUID}
+	if !b.want.Backup.HasPlace() {
+		op.Snapshot = &state.DiskSnapshot{Address: address, ScheduledFor: b.have.UUID}
 	} else if job, ok := backupJobOf(given, out, b.want); ok {
-		op.Kind, op.Backup, detail = state.Elsewhere, job, describeCopy(b.want, b.have, job)
+		op.Kind, op.Backup, detail = state.MakeBackup, job, describeCopy(b.want, b.have, job)
 		op.Backup.Full = b.full
 	} else {
 		return
@@ -234,9 +234,9 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 	}
 	out.Add(&draft.Job{
 		Op: op, From: -1, To: -1, Occupant: given.Occupant(b.have),
-		RunsFirst: slices.ContainsFunc(b.jobs, func(j *draft.Job) bool { return j.Op.Action == state.Rebuild }),
+		RunsFirst: slices.ContainsFunc(b.jobs, func(j *draft.Job) bool { return j.Op.Action == state.RebuildOrRestore }),
 	}, &plan.Change{
-		Address: b.want.Address, Name: b.want.Address.Short(), Action: plan.ActBackup, From: b.have.Host,
+		Address: b.want.Address, Name: b.want.Address.Short(), Action: plan.ActScheduledCopy, From: b.have.Host,
 		Reason: reason, Details: []string{detail}, Facts: plan.Facts{Snapshot: op.Snapshot != nil},
 	})
 }
@@ -260,8 +260,8 @@ func backupName(given *input.Given, in *spec.Instance, taken map[spec.Address]bo
 func lastBackups(st state.State) map[string]time.Time {
 	last := map[string]time.Time{}
 	for _, s := range st.Snapshots.All() {
-		if s.BackupOf != "" && s.At.After(last[s.BackupOf]) {
-			last[s.BackupOf] = s.At
+		if s.ScheduledFor != "" && s.At.After(last[s.ScheduledFor]) {
+			last[s.ScheduledFor] = s.At
 		}
 	}
 	for uuid, at := range st.LastBackups() {

@@ -39,7 +39,7 @@ func describeCopy(want *spec.Instance, have *state.Instance, job *state.BackupJo
 
 // BackUpOnRequest plans the backup that a one-off command requests.
 func BackUpOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
-	if !inst.Want.Backup.Elsewhere() {
+	if !inst.Want.Backup.HasPlace() {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: inst.Address(), Source: inst.Source(), Blocks: true,
 			Summary: fmt.Sprintf("%s has no place for backups", inst.Address()),
 			Detail: []string{
@@ -54,9 +54,9 @@ func BackUpOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance,
 		guard.ReportWrongPower(out, inst, "be backed up", "there")
 		return
 	}
-	if job, ok := backupJobOf(given, out, inst.Want); ok && !guard.RefuseObstacle(out, inst, state.CanSnapshot) {
-		j := out.Act(inst, state.TakeSnapshot, plan.ActSnapshot, draft.AskReason(ask))
-		j.Op.Kind, j.Op.Backup, job.Asked = state.Elsewhere, job, true
+	if job, ok := backupJobOf(given, out, inst.Want); ok && !guard.RefuseObstacle(out, inst, state.CanCopyDisks) {
+		j := out.Act(inst, state.SnapshotOrBackup, plan.ActSnapshotOrBackup, draft.AskReason(ask))
+		j.Op.Kind, j.Op.Backup, job.Asked = state.MakeBackup, job, true
 		j.Change.Details = []string{"a backup of " + describeCopy(inst.Want, inst.Have, job)}
 	}
 }

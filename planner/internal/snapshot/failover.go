@@ -121,7 +121,7 @@ func (r *restorer) failOver() bool {
 			advise.Command("restore %s", inst.Address())+" restores it from a backup.")
 	}
 	// Protections don't speak against a failover, because the trash holds the disks until a person decides.
-	if guard.RefuseObstacle(r.out, r.inst, state.CanSnapshot) {
+	if guard.RefuseObstacle(r.out, r.inst, state.CanCopyDisks) {
 		return false
 	}
 	var names, empty []string

@@ -115,7 +115,7 @@ func refuseAsImage(given *input.Given, out *draft.Draft) {
 		var image spec.Address
 		switch op := &j.Op; {
 		case j.Approved || op.Build == nil || op.Kind != "":
-		case op.Action == state.Create, op.Action == state.Rebuild:
+		case op.Action == state.Create, op.Action == state.RebuildOrRestore:
 			image = op.Build.Image
 		case op.Action == state.Rescue:
 			image = op.Build.Rescue

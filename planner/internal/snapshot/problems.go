@@ -35,7 +35,7 @@ func Problems(st state.State, s *spec.Spec, seen *observed.Fleet) (all []Problem
 		if !placed {
 			continue
 		}
-		if o := have.Lacks(state.CanSnapshot); o != nil {
+		if o := have.Lacks(state.CanCopyDisks); o != nil {
 			all = append(all, Problem{in.Address, have.Host, fmt.Sprintf("it %s", o)})
 		} else if others := findOtherDisks(st, have, seen); len(others) > 0 {
 			all = append(all, Problem{in.Address, have.Host,
@@ -64,14 +64,14 @@ func findOtherDisks(st state.State, have *state.Instance, seen *observed.Fleet) 
 // CopyOf returns the disks that a backup block has QEMU copy, and the pool that it writes them to.
 func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.Disk, into state.Pool) {
 	for _, d := range have.BackedUpDisks() {
-		if b.Elsewhere() || d.Name == "root" {
+		if b.HasPlace() || d.Name == "root" {
 			disks = append(disks, d.Disk)
 		}
 	}
 	if at := slices.IndexFunc(s.Pools, func(p spec.Pool) bool { return p.Address == b.Pool }); at >= 0 {
 		return disks, state.NewPool(s.Pools[at])
 	}
-	if b.Elsewhere() {
+	if b.HasPlace() {
 		return disks, have.Pool.FilePool()
 	}
 	return disks, have.Pool
@@ -79,7 +79,7 @@ func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.D
 
 // IsStreamed reports whether the backups of a block leave the host without a copy there.
 func IsStreamed(b *spec.Backup) bool {
-	return b.Elsewhere() && (b.Pool == "" || b.Key != "")
+	return b.HasPlace() && (b.Pool == "" || b.Key != "")
 }
 
 // streamMiB is the room that a backup needs to begin, if it IsStreamed.
@@ -93,7 +93,7 @@ func findHostProblem(st state.State, s *spec.Spec, b *spec.Backup, have *state.I
 		return ""
 	}
 	version, known := compat.ParseVersion(h.Inventory.Capabilities["libvirt_version"])
-	if known && version < backupJobsSince && b.Elsewhere() {
+	if known && version < backupJobsSince && b.HasPlace() {
 		return fmt.Sprintf("%s has libvirt %d.%d, and backups need 7.2: upgrade it, or move the instance",
 			have.Host, version/1_000_000, version/1000%1000)
 	}
@@ -131,7 +131,7 @@ func warnProblems(given *input.Given, out *draft.Draft) {
 	instances := map[string][]spec.Address{}
 	for _, p := range Problems(given.State, given.Spec, given.Observed) {
 		have, placed := given.State.Instances.Get(string(p.Instance))
-		if !given.Owns(p.Instance) || placed && have.Lacks(state.CanSnapshot) != nil { // dueBackups names obstacles.
+		if !given.Owns(p.Instance) || placed && have.Lacks(state.CanCopyDisks) != nil { // dueBackups names obstacles.
 			continue
 		}
 		if instances[p.Why] == nil {
@@ -175,7 +175,7 @@ func warnAlwaysFull(given *input.Given, out *draft.Draft) {
 
 // wantsRawIncrements reports whether an instance of d, which may be nil, asks for incremental backups of a raw disk.
 func wantsRawIncrements(given *input.Given, d *state.Desired, in *spec.Instance) bool {
-	if in == nil || !in.Backup.Elsewhere() || in.Backup.FullEvery == 1 {
+	if in == nil || !in.Backup.HasPlace() || in.Backup.FullEvery == 1 {
 		return false
 	}
 	isRaw := func(named spec.Address, otherwise state.Pool) bool {

@@ -71,7 +71,7 @@ func countTurns(given *input.Given, toBucket bool) *turns {
 		case op.IsStoring():
 			t.storing[op.From]++
 		case host == "" || op.Phase.Final():
-		case !op.MakesBackup():
+		case !op.IsScheduledCopy():
 			// A scheduled backup lines up behind one that a tenant has asked for, so that it precedes the next.
 			if op.Phase != state.Pending && op.Owner() == "" {
 				t.onHost[host]++

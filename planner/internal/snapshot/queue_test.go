@@ -56,7 +56,7 @@ func TestTurnsAreShared(t *testing.T) {
 func backupAt(words []string) *state.Operation {
 	stage, host, address := words[0], spec.Address(words[1]), spec.Address(words[2])
 	op := &state.Operation{
-		Kind: state.Elsewhere, Instance: address, From: host, Phase: state.Running, Started: time.Unix(1, 0),
+		Kind: state.MakeBackup, Instance: address, From: host, Phase: state.Running, Started: time.Unix(1, 0),
 		Backup: &state.BackupJob{Asked: stage == "asked"},
 	}
 	switch stage {

@@ -43,8 +43,8 @@ func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance
 	if !r.decide(inst.Have) {
 		return
 	}
-	j := out.Act(inst, state.Rebuild, plan.ActRestoreBackup, draft.AskReason(ask))
-	j.Op.Kind, j.Op.Build, j.Op.Backup = state.FromBackup, new(*inst.Have), &r.job
+	j := out.Act(inst, state.RebuildOrRestore, plan.ActRestoreBackup, draft.AskReason(ask))
+	j.Op.Kind, j.Op.Build, j.Op.Backup = state.Restore, new(*inst.Have), &r.job
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Change.Details = append(r.describe(),
 		"what is replaced goes to the trash for "+phrase.Duration(inst.Have.TrashRetention))

@@ -41,7 +41,7 @@ func RestoreProblems(st state.State, s *spec.Spec, seen *observed.Fleet) []Probl
 func (c *restoreCheck) run(checks, checksPlace func(*spec.Instance) bool) (all []Problem) {
 	for i := range c.spec.Instances {
 		in := &c.spec.Instances[i]
-		if !in.Backup.Elsewhere() || !checks(in) {
+		if !in.Backup.HasPlace() || !checks(in) {
 			continue
 		}
 		var host spec.Address

@@ -40,7 +40,7 @@ func (t *Turn) IsOverdue(st state.State, now time.Time) bool {
 		due = head.At // An old guest may only now have got its block, and has missed no window yet.
 	}
 	_, closes := t.schedule.Window(due)
-	if op := st.Busy(t.Address); closes.IsZero() || op != nil && op.MakesBackup() ||
+	if op := st.Busy(t.Address); closes.IsZero() || op != nil && op.IsScheduledCopy() ||
 		!now.Before(closes) && st.IsStoringBackupOf(t.Address) {
 		return now.Sub(due) > t.Rules.Interval/2
 	}
@@ -67,7 +67,7 @@ func (tt *timetable) turnOf(address spec.Address, rules *spec.Backup, uuid strin
 	switch {
 	case !t.Last.IsZero() && !t.Last.Before(created):
 		t.Since, t.Due = t.Last, schedule.DueAfter(t.Last)
-	case rules.Elsewhere():
+	case rules.HasPlace():
 		t.Due, _ = schedule.Window(created.Add(min(rules.Interval, firstBackupAfter)))
 	default: // A snapshot of a new root disk would equal its image.
 		t.Due = schedule.DueAfter(created)

@@ -75,7 +75,7 @@ func IsWanted(given *input.Given, s *state.DiskSnapshot) bool {
 // isKept reports whether a snapshot has a block, needs none, or is being read. Requested snapshots and backups outlive
 // their instance and its block.
 func isKept(given *input.Given, s *state.DiskSnapshot) bool {
-	return s.Asked || s.BackupOf != "" ||
+	return s.Asked || s.ScheduledFor != "" ||
 		slices.ContainsFunc(given.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address }) ||
 		given.State.ReaderOf(s.Address) != nil
 }
@@ -106,9 +106,9 @@ func takeDeclared(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, s *s
 		}
 		out.Fail(m)
 		return
-	case recorded && in.Lacks(state.CanSnapshot) != nil:
+	case recorded && in.Lacks(state.CanCopyDisks) != nil:
 		out.Fail(plan.Message{Code: plan.CodeAdopted, Address: s.Address, Source: s.Source,
-			Summary: fmt.Sprintf("%s can't be made: %s %s", s.Address, s.Instance, in.Lacks(state.CanSnapshot))})
+			Summary: fmt.Sprintf("%s can't be made: %s %s", s.Address, s.Instance, in.Lacks(state.CanCopyDisks))})
 		return
 	case recorded && in.Rescued():
 		out.Fail(plan.Message{
@@ -151,11 +151,11 @@ func planSnapshot(
 		return
 	}
 	change := &plan.Change{
-		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshot, Reason: reason,
+		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshotOrBackup, Reason: reason,
 		Details: []string{"of " + string(instance)},
 	}
 	j := &draft.Job{
-		Op:   state.Operation{Action: state.TakeSnapshot, Instance: instance, Reason: reason, Snapshot: s},
+		Op:   state.Operation{Action: state.SnapshotOrBackup, Instance: instance, Reason: reason, Snapshot: s},
 		From: -1, To: -1,
 	}
 	if in != nil {

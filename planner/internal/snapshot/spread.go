@@ -61,7 +61,7 @@ func foreseeFullCopies(given *input.Given, tt *timetable) map[spec.Address]fullC
 	copies, cycles := map[spec.Address]fullCopy{}, map[cycle][]int64{}
 	for t := range tt.turns(st, given.Spec) {
 		key := cycle{t.Rules.Interval, t.Rules.ChainLength()}
-		if key.interval < day || key.length < 2 || !t.Rules.Elsewhere() || t.Rules.FullEvery == 0 {
+		if key.interval < day || key.length < 2 || !t.Rules.HasPlace() || t.Rules.FullEvery == 0 {
 			continue
 		}
 		all := st.BackupsOf(t.uuid)

@@ -30,7 +30,7 @@ func (c *volumeCopier) backUpOne(want *spec.Volume, reason state.Reason) error {
 	if err != nil {
 		return err
 	}
-	if !want.Backup.Elsewhere() {
+	if !want.Backup.HasPlace() {
 		return errors.New("give it a backup block with a pool or a folder, and apply that first")
 	}
 	job, err := newBackupJob(c.given.Index, want.Backup, v.Address.Tenant())
@@ -39,9 +39,9 @@ func (c *volumeCopier) backUpOne(want *spec.Volume, reason state.Reason) error {
 	}
 	job.Asked = true
 	c.out.Add(&draft.Job{From: -1, To: -1, Op: state.Operation{
-		Action: state.TakeSnapshot, Kind: state.Elsewhere, From: host, Volume: v, Backup: job, Reason: reason,
+		Action: state.SnapshotOrBackup, Kind: state.MakeBackup, From: host, Volume: v, Backup: job, Reason: reason,
 	}}, &plan.Change{
-		Address: v.Address, Name: v.Address.Short(), Action: plan.ActSnapshot, From: host, Reason: reason,
+		Address: v.Address, Name: v.Address.Short(), Action: plan.ActSnapshotOrBackup, From: host, Reason: reason,
 		Details: []string{"a backup to " + describePlaces(want.Backup, job)},
 	})
 	return nil
@@ -52,7 +52,7 @@ func (c *volumeCopier) dueBackups(tt *timetable) (due []*backup) {
 	for i := range c.given.Spec.Volumes {
 		want := &c.given.Spec.Volumes[i]
 		v, exists := c.given.State.Volumes.Get(string(want.Address))
-		if !exists || !want.Backup.Elsewhere() || !c.given.Owns(v.Address) || c.holds.Has(v.Address) ||
+		if !exists || !want.Backup.HasPlace() || !c.given.Owns(v.Address) || c.holds.Has(v.Address) ||
 			slices.Contains(c.given.Options.NoBackup, v.Address) {
 			continue
 		}

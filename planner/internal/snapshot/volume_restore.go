@@ -37,7 +37,7 @@ func (c *volumeCopier) restore(ask *plan.Ask) error {
 		return errors.New("it is not in the spec: apply its block first")
 	case want.Lifecycle.PreventDestroy:
 		return errors.New("it has prevent_destroy: apply lifecycle.prevent_destroy = false first")
-	case slices.ContainsFunc(c.out.JobsOf(v.Address), func(j *draft.Job) bool { return !j.Op.MakesBackup() }):
+	case slices.ContainsFunc(c.out.JobsOf(v.Address), func(j *draft.Job) bool { return !j.Op.IsScheduledCopy() }):
 		return errors.New("an operation is still under way on it: `novaplan apply` finishes that")
 	}
 	j := &draft.Job{From: -1, To: -1, Op: state.Operation{

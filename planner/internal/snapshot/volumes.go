@@ -144,7 +144,7 @@ func (c *volumeCopier) locate(a spec.Address) (*state.Volume, spec.Address, erro
 		return nil, "", fmt.Errorf("there is no %s; `novaplan status` lists the volumes", a)
 	}
 	if in, attached := c.given.State.Instances.Get(string(v.Instance)); attached {
-		if obstacle := in.Lacks(state.CanSnapshot); obstacle != nil {
+		if obstacle := in.Lacks(state.CanCopyDisks); obstacle != nil {
 			return nil, "", fmt.Errorf("%s %s", in.Address, obstacle)
 		}
 		if !isCopyable(c.hosts, c.out, in) && in.Phase != state.Building {
@@ -167,7 +167,7 @@ func (c *volumeCopier) take(s *state.DiskSnapshot, reason state.Reason) error {
 		return err
 	}
 	j := &draft.Job{From: -1, To: -1, Op: state.Operation{
-		Action: state.TakeSnapshot, Kind: state.OfDisks, From: host, Volume: v, Snapshot: s, Reason: reason,
+		Action: state.SnapshotOrBackup, Kind: state.OfDisks, From: host, Volume: v, Snapshot: s, Reason: reason,
 	}}
 	if create := findJob(c.out, state.CreateVolume, v.Address); create != nil {
 		j.WaitFor(create)
@@ -177,7 +177,7 @@ func (c *volumeCopier) take(s *state.DiskSnapshot, reason state.Reason) error {
 		of = "a temporary snapshot " + of + ", discarded after the copy"
 	}
 	c.out.Add(j, &plan.Change{
-		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshot, From: host, Reason: reason,
+		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshotOrBackup, From: host, Reason: reason,
 		Details: append([]string{of}, describeParts(plannedParts(c.given, c.out, j))...),
 	})
 	return nil

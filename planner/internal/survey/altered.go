@@ -2,7 +2,6 @@ package survey
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -94,8 +93,7 @@ func adviseFlavor(given *input.Given, in *spec.Instance, d observed.ResizedDisk)
 }
 
 func isRootReplaced(out *draft.Draft, d observed.ResizedDisk) bool {
-	return d.Role == "root" &&
-		slices.ContainsFunc(out.JobsOf(d.Address()), func(j *draft.Job) bool { return j.Op.Action == state.Rebuild })
+	return d.Role == "root" && out.RebuildsOrRestores(d.Address())
 }
 
 // growCommand returns the command that gives a disk its recorded size.

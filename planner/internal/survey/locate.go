@@ -219,6 +219,6 @@ func (l *Locator) restoreMissing(inst *fleet.Instance) *draft.Job {
 	if !l.CheckNameFree(inst.Address(), inst.Source(), inst.Have.Domain, inst.Host) {
 		return nil
 	}
-	return l.draft.Act(inst, state.RestoreDomain, plan.ActRestore,
+	return l.draft.Act(inst, state.RecreateDomain, plan.ActRecreateDomain,
 		state.Reason{Code: plan.ReasonFoundMissing, Message: "the domain is missing on " + inst.Host.Name()})
 }

@@ -239,7 +239,7 @@ func warnLostPools(given *input.Given, out *draft.Draft) {
 			switch {
 			case !given.Owns(s.Address) || slices.Contains(out.Discard, s.Address),
 				!slices.ContainsFunc(s.AllParts(), func(p state.SnapshotPart) bool { return p.Pool.Dir() == pool }):
-			case s.Asked || s.BackupOf != "":
+			case s.Asked || s.ScheduledFor != "":
 				m.Detail = append(m.Detail, "  "+advise.Command("snapshot delete %s", s.Address))
 			default:
 				m.Detail = append(m.Detail, fmt.Sprintf("  remove the block of %s, and apply", s.Address))

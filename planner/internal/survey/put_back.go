@@ -57,7 +57,7 @@ func (m mender) isSettled() bool {
 	return m.inst.Want != nil && in.Phase == state.Active && d != nil && d.Cluster != "" && !d.Migrating && !d.Held &&
 		!slices.ContainsFunc(m.out.Freeze, func(f state.Freeze) bool { return f.Instance == in.Address }) &&
 		!m.hasJob(func(j *draft.Job) bool {
-			return j.Approved || j.Op.Action == state.Rebuild || j.Op.Action == state.Revert ||
+			return j.Approved || j.Op.Action == state.RebuildOrRestore || j.Op.Action == state.Revert ||
 				j.Op.Action == state.Unrescue
 		})
 }
@@ -106,7 +106,7 @@ func (m mender) shouldPutBack() bool {
 		switch j.Op.Action {
 		case state.StartUp:
 			return !isActive && !m.given.Options.Unasked
-		case state.TakeSnapshot: // It would read whatever lies under the image's name.
+		case state.SnapshotOrBackup: // It would read whatever lies under the image's name.
 			return !isActive
 		case state.Migrate, state.MoveDisks, state.Resize:
 			return true
@@ -116,7 +116,7 @@ func (m mender) shouldPutBack() bool {
 		return true
 	}
 	return m.isSurveyed() && !m.given.Leaves(plan.ReasonFoundNoFile) &&
-		!(isActive && m.hasJob(func(j *draft.Job) bool { return j.Op.Action == state.TakeSnapshot }))
+		!(isActive && m.hasJob(func(j *draft.Job) bool { return j.Op.Action == state.SnapshotOrBackup }))
 }
 
 // endsGuest reports whether a job ends the guest's process, which alone keeps a deleted file alive.

@@ -100,7 +100,7 @@ func (l *Locator) CompleteRecovery(inst *fleet.Instance) {
 		}
 	}
 	loss := FindLoss(l.given, inst.Have, d)
-	i := slices.IndexFunc(jobs, func(j *draft.Job) bool { return j.Op.Action == state.Rebuild })
+	i := slices.IndexFunc(jobs, func(j *draft.Job) bool { return j.Op.Action == state.RebuildOrRestore })
 	if i < 0 || d != nil && len(loss.Disks) == 0 || loss.unmounted {
 		return
 	}
@@ -206,7 +206,7 @@ func warnLostFiles(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	}
 	for _, s := range given.State.Snapshots.All() {
 		remedy := removeBlock
-		if s.Asked || s.BackupOf != "" {
+		if s.Asked || s.ScheduledFor != "" {
 			remedy = "run " + advise.Command("snapshot delete %s", s.Address)
 		}
 		warn(s.Address, s.Host, s.Disk.Path, remedy)

@@ -99,10 +99,10 @@ func addsDisks(given *input.Given, op *state.Operation) bool {
 	switch op.Action {
 	case state.Create, state.CreateVolume:
 		return !op.Kind.Returns() && (len(given.Options.Asks) > 0 || given.State.Exists(op.Subject()))
-	case state.Rebuild, state.Rescue, state.Shelve, state.MoveDisks, state.RestoreVolume:
+	case state.RebuildOrRestore, state.Rescue, state.Shelve, state.MoveDisks, state.RestoreVolume:
 		return true
-	case state.TakeSnapshot:
-		return op.Kind != state.Elsewhere && (!op.MakesBackup() || len(given.Options.Asks) > 0)
+	case state.SnapshotOrBackup:
+		return op.IsSnapshot() && (!op.IsScheduledCopy() || len(given.Options.Asks) > 0)
 	case state.Resize:
 		return given.Index.Instances[op.Instance].KeepsOld()
 	}

@@ -49,6 +49,6 @@ func (l *Ledger) reviveUnattached(v *entry) {
 func fillFromBackup(j *draft.Job, r *input.Revival, cluster string) {
 	d := r.Backup.Disks[slices.IndexFunc(r.Backup.Disks, func(d state.BackupDisk) bool { return d.Volume == r.UUID })]
 	j.Op.Volume.Serial, j.Op.Volume.RestoredIn, r.Job.Disk = d.Serial, cluster, d.Name
-	j.Op.Kind, j.Op.Backup, j.Op.Reason = state.FromBackup, r.Job, guard.RevivalReason(r)
+	j.Op.Kind, j.Op.Backup, j.Op.Reason = state.Restore, r.Job, guard.RevivalReason(r)
 	j.Change.Reason, j.Change.Details = j.Op.Reason, slices.Concat(r.Details, j.Change.Details)
 }

@@ -36,7 +36,7 @@ func Warn(given *input.Given, out *draft.Draft) {
 	warned := map[spec.Address]bool{}
 	for _, j := range out.Jobs {
 		op, want := &j.Op, given.Index.Instances[j.Op.Instance]
-		if op.Action != state.Create && op.Action != state.Rebuild || op.Kind != "" && op.Kind != state.Rebuilt ||
+		if op.Action != state.Create && !op.IsRebuild() || op.Kind != "" && op.Kind != state.Rebuilt ||
 			op.Reverts || op.Build == nil || want == nil || !Configures(given, want, op.Build) {
 			continue
 		}

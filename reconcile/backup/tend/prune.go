@@ -16,7 +16,7 @@ import (
 func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
 	st := t.Record.State()
 	rules := st.Desired.BackupRules(made.Instance)
-	if !rules.Elsewhere() || st.IsHeld(made.Instance.Tenant()) {
+	if !rules.HasPlace() || st.IsHeld(made.Instance.Tenant()) {
 		return nil
 	}
 	if have, ok := st.BackupSubject(made.Instance); ok && have.UUID != made.UUID { // The rules are a successor's.

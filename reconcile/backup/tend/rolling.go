@@ -11,7 +11,7 @@ import (
 // DueForVerifying returns the older backups whose turn has come with made.
 func (t *Tender) DueForVerifying(made *state.Backup) []*state.Backup {
 	st := t.Record.State()
-	if rules := st.Desired.BackupRules(made.Instance); rules.Elsewhere() && !t.savesDownloads(made.Store) {
+	if rules := st.Desired.BackupRules(made.Instance); rules.HasPlace() && !t.savesDownloads(made.Store) {
 		return st.ToVerify(made, rules, time.Now())
 	}
 	return nil

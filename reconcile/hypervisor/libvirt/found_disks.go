@@ -93,7 +93,7 @@ func (h *host) locateVolumes(ctx context.Context, def *foundDefinition) error {
 		case disk.Path == "":
 			def.lostVolumes[disk.Target] = "the volume " + named.Volume + " of pool " + named.Pool
 			prevent(found, disk.Target+" is "+def.lostVolumes[disk.Target]+", which has no path",
-				"see `virsh pool-info`", hypervisor.CanMove, hypervisor.CanSnapshot)
+				"see `virsh pool-info`", hypervisor.CanMove, hypervisor.CanCopyDisks)
 		case foundxml.IsDevice(disk.Path):
 			disk.Block, disk.LookedUp = true, named.Volume != path.Base(disk.Path)
 		}
@@ -118,15 +118,15 @@ func (h *host) measureDisks(
 		case isFileMissing(err):
 			disk.Missing = true
 			prevent(found, disk.Target+" is "+disk.Path+", which doesn't exist",
-				"bring it back, or remove the disk with `virsh edit`", hypervisor.CanMove, hypervisor.CanSnapshot)
+				"bring it back, or remove the disk with `virsh edit`", hypervisor.CanMove, hypervisor.CanCopyDisks)
 		case errors.Is(err, errBrokenChain):
 			prevent(found, disk.Target+" stands on "+disk.Backing[len(disk.Backing)-1]+", which can't be opened",
-				"see `qemu-img info --backing-chain`", hypervisor.CanMove, hypervisor.CanSnapshot)
+				"see `qemu-img info --backing-chain`", hypervisor.CanMove, hypervisor.CanCopyDisks)
 		case !refused || reply.HasCode(err, golibvirt.ErrNoDomain, golibvirt.ErrOperationTimeout):
 			return err
 		case disk.Path != "" && disk.Ceph == nil: // libvirt measures most network disks only while their guest runs.
 			prevent(found, disk.Target+" can't be read: "+refusal.Message, "",
-				hypervisor.CanMove, hypervisor.CanSnapshot)
+				hypervisor.CanMove, hypervisor.CanCopyDisks)
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ func (it *Item) lane() lane {
 		return laneEvacuations
 	case of == state.LaneCheck:
 		return laneChecks
-	case of != state.LaneBackup || !it.Op.SharesFleetsTurns():
+	case of != state.LaneCopy || !it.Op.SharesFleetsTurns():
 		return laneMain
 	case it.toBucket:
 		return laneStreams

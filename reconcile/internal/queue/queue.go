@@ -120,7 +120,7 @@ func (q *Queue) add(st state.State, op *state.Operation) {
 	if op.Kind.FromDead() && st.Desired != nil && st.Desired.Index.Instances[op.Instance] != nil {
 		it.priority = st.Desired.Index.Instances[op.Instance].Priority
 	}
-	if op.SharesFleetsTurns() && !op.MakesBackup() {
+	if op.SharesFleetsTurns() && !op.IsScheduledCopy() {
 		it.priority = -1 // A tenant that keeps asking for backups must not keep the scheduled ones waiting.
 	}
 	q.items[op.ID] = it

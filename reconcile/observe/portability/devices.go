@@ -38,7 +38,7 @@ func deviceObstacles(d hypervisor.FoundDisk) (all []hypervisor.Obstacle) {
 		add(hypervisor.CanMove, why, cure)
 	}
 	if !d.CDROM {
-		add(hypervisor.CanSnapshot, why, cure)
+		add(hypervisor.CanCopyDisks, why, cure)
 	}
 	return all
 }

@@ -138,7 +138,7 @@ func (g *Guest) diskObstacles(d hypervisor.FoundDisk) (all []hypervisor.Obstacle
 		why = "the definition gives " + d.Target + " other backing files than the header of " + d.Path
 		cure = "merge them into it with `virsh blockpull`, or write them there with `qemu-img rebase -u`"
 		add(hypervisor.CanMove, travels)
-		add(hypervisor.CanSnapshot, isOwn(d))
+		add(hypervisor.CanCopyDisks, isOwn(d))
 	}
 	if d.DataFile != "" {
 		why = d.Target + " keeps its data in the external data file " + d.DataFile

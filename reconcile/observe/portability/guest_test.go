@@ -20,7 +20,7 @@ func refused(obstacles state.Obstacles) string {
 	}{
 		{"live", state.Migrate, state.Live, true}, {"cold", state.Migrate, state.Cold, false},
 		{"mirror", state.MoveDisks, "", true}, {"pool", state.MoveDisks, "", false},
-		{"shelve", state.Shelve, "", false}, {"backup", state.TakeSnapshot, state.Elsewhere, true},
+		{"shelve", state.Shelve, "", false}, {"backup", state.SnapshotOrBackup, state.MakeBackup, true},
 	} {
 		if obstacles.To(state.AbilitiesFor(way.action, way.kind, way.running)...) != nil {
 			names = append(names, way.name)

@@ -50,7 +50,7 @@ func (j Journal) replacementFiles(token string) (files []File) {
 		}
 	default:
 		for _, d := range j.Instance.BackedUpDisks() {
-			if j.Op.Kind == state.FromBackup {
+			if j.Op.Kind == state.Restore {
 				d.Format = j.Instance.PoolOf(d.Disk).Traits().Format
 			}
 			at := j.RefOf(j.Instance.Host, d.Disk).Sibling(j.RestoredName(d, token, d.Format))

@@ -97,7 +97,7 @@ func (j Journal) attemptFiles(token string) (files []File) {
 		return j.returningFiles(token)
 	case j.IsStreamed(token):
 		return j.streamFiles(token)
-	case j.Op.Kind == state.Elsewhere:
+	case j.Op.IsBackup():
 		for n := range j.Subject().BackedUpDisks() {
 			files = append(files, scratchFile(j.ScratchRef(token, n)))
 		}
@@ -108,7 +108,7 @@ func (j Journal) attemptFiles(token string) (files []File) {
 				files = append(files, scratchFile(p.Scratch))
 			}
 		}
-	case j.Op.Action == state.TakeSnapshot:
+	case j.Op.IsSnapshot():
 		for _, root := range j.Disks(hypervisor.DiskRoot) {
 			files = append(files, j.ownFile(j.SnapshotFile(root, token), stage, JobTarget|Labelled))
 		}

@@ -32,15 +32,15 @@ func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 		return recorded.Secured(op.Build), nil
 	case found && op.Action == state.Rewire && op.Build != nil:
 		return recorded.Rewired(op.Build), nil
-	case found && op.Action == state.RestoreDomain && op.Build != nil:
+	case found && op.Action == state.RecreateDomain && op.Build != nil:
 		wanted := *op.Build
 		wanted.Generation, wanted.Assignment = recorded.Generation, recorded.Assignment
 		return &wanted, nil
-	case found && op.Kind == state.FromBackup && op.Build != nil:
+	case found && op.Kind == state.Restore && op.Build != nil:
 		restored := st.Restored(recorded, op.Backup)
 		op.Build = op.Build.From(restored.BuiltFrom())
 		return rebuiltInstance(op, restored), nil
-	case found && op.Action == state.Rebuild && op.Build != nil:
+	case found && op.IsRebuild() && op.Build != nil:
 		return rebuiltInstance(op, recorded), nil
 	case found && (op.Action == state.Rescue || op.Action == state.Unrescue) && op.Build != nil:
 		return rescuedInstance(op, recorded), nil
@@ -92,7 +92,7 @@ func rebuiltInstance(op state.Operation, recorded *state.Instance) *state.Instan
 	c.Name, c.ComputerName, c.UserData = b.Name, b.ComputerName, b.UserData
 	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource,
 		b.ImageChecksum, b.ImageWritten
-	if op.Kind != state.FromBackup {
+	if op.Kind != state.Restore {
 		c.KeepsProperties, c.ImageProperties, c.RootOrigin = b.KeepsProperties, b.ImageProperties, ""
 	}
 	if StepsOf(op).IsCommitted("disks") {

@@ -44,16 +44,16 @@ func TestJournalOfStoredSteps(t *testing.T) {
 		{state.Migrate, state.Live, "apart,files x,landed", copied + " offered"},
 		{state.Migrate, state.Live, "apart,files x,free 0 x,files y,free 0 y", "b/p/np-u-root-g1-x.qcow2 intended"},
 		{state.Migrate, state.Live, "apart,files x,free 0 x,made 0 x,released 0 x", ""},
-		{state.Rebuild, "", "files x", own + " intended, a/p/np-u-config-g1-x.img intended"},
-		{state.Rebuild, "", "files x,disks,was-on", own + " filled"},
-		{state.Rebuild, state.FromBackup, "files x,disks,cut", own + " offered"},
+		{state.RebuildOrRestore, "", "files x", own + " intended, a/p/np-u-config-g1-x.img intended"},
+		{state.RebuildOrRestore, "", "files x,disks,was-on", own + " filled"},
+		{state.RebuildOrRestore, state.Restore, "files x,disks,cut", own + " offered"},
 		{state.Revert, state.Rebuilt, "files x,copied,cut,define,booted", own + " current"},
 		{state.Revert, state.Rebuilt, "cut,define", ""},
 		{state.MoveDisks, "", "copy 0 x,fingerprints x 1", moved + " filled 1"},
 		{state.MoveDisks, "", "mirror 0 x,made 0 x,decided,switching x,switched x,copy 0 y",
 			moved + " offered, a/q/np-u-root-g2-y.qcow2 intended"},
 		{state.Shelve, "", "files x,copied x", "a/q/np-u-root-g1-x.qcow2 filled"},
-		{state.TakeSnapshot, "", "files x,still", "a/p/np-u-snapshot-x.qcow2 intended"},
+		{state.SnapshotOrBackup, "", "files x,still", "a/p/np-u-snapshot-x.qcow2 intended"},
 	} {
 		var got []string
 		j := journalOf(c.action, c.kind, c.steps)

@@ -131,7 +131,7 @@ func abilities(obstacles []hypervisor.Obstacle, running bool) string {
 	} else if len(can) == 0 {
 		can = append(can, "only keep it as it is")
 	}
-	if has(hypervisor.CanSnapshot) {
+	if has(hypervisor.CanCopyDisks) {
 		can = append(can, "snapshot")
 	}
 	return strings.Join(can, ", ")

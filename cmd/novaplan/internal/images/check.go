@@ -102,7 +102,7 @@ func findCarried(s *spec.Spec, p *wire.Plan) map[spec.Address]bool {
 				carried[a] = true
 			case plan.ActEvacuate, plan.ActRebuildElsewhere:
 				carried[a] = !image.IsConverted() && !image.IsCompressed()
-			case plan.ActTerminate, plan.ActStop, plan.ActBackup, plan.ActContinue:
+			case plan.ActTerminate, plan.ActStop, plan.ActScheduledCopy, plan.ActContinue:
 			default:
 				carried[a] = false
 			}

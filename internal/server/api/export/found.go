@@ -255,7 +255,7 @@ func (f *Folder) addSnapshots() {
 	}
 	for _, s := range f.st.Snapshots.Prefix(f.tenant + "/") {
 		if f.st.Desired.Index.Images[s.Address] == nil &&
-			(used[s.Address] || !s.Asked && !s.Temporary && s.BackupOf == "") {
+			(used[s.Address] || !s.Asked && !s.Temporary && s.ScheduledFor == "") {
 			f.Spec.Snapshots = append(f.Spec.Snapshots,
 				spec.Snapshot{
 					Address: s.Address, Name: s.Address.Label(), Instance: s.Instance,

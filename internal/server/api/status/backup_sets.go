@@ -37,7 +37,7 @@ func BackupSets(st state.State, now time.Time, owns func(spec.Address) bool) []w
 		}
 	}
 	for _, s := range st.Snapshots.All() {
-		if s.BackupOf == "" {
+		if s.ScheduledFor == "" {
 			continue
 		}
 		set := setOf(s.Of())

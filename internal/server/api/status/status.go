@@ -100,7 +100,7 @@ func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
 		AllDisks: s.AllDisks, Volume: string(s.Volume), Disks: strings.Join(names, ","), Shared: shared,
 		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
 		DiskMiB: mib, At: s.At, How: describeConsistency(s.Still, s.Running),
-		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s),
+		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.ScheduledFor != "", Rotated: v.st.Rotates(s),
 		Contents: describeContents(v.st, s),
 	}
 }

@@ -17,7 +17,7 @@ func diskObstacles(options []xmlpatch.Option) (o obstacles) {
 				what = "of " + opt.Name
 			}
 			o.add("its qemu:commandline has the disk "+what+", which libvirt can't copy",
-				"make it a <disk> with `virsh edit`", hypervisor.CanMove, hypervisor.CanSnapshot)
+				"make it a <disk> with `virsh edit`", hypervisor.CanMove, hypervisor.CanCopyDisks)
 		}
 	}
 	return o

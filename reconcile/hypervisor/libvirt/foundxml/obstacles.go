@@ -44,34 +44,34 @@ func (o *obstacles) checkDisk(e *xmlpatch.Element) {
 	case "file", "volume":
 		if format := diskFormat(e); format != "raw" && format != "qcow2" {
 			o.add(target+" has the format "+format, "convert it to qcow2 with `qemu-img convert`",
-				hypervisor.CanMove, hypervisor.CanSnapshot)
+				hypervisor.CanMove, hypervisor.CanCopyDisks)
 		}
 	case "block": // Package portability judges these, and RBD images.
 	case "network":
 		if !isRemovable(e) && source.Attr("protocol") != "rbd" {
 			*o = append(*o, hypervisor.Obstacle{
-				Prevents: hypervisor.CanSnapshot, NetworkDisk: true,
+				Prevents: hypervisor.CanCopyDisks, NetworkDisk: true,
 				Why: target + " is served by " + source.Attr("protocol"), Cure: "take snapshots on that storage",
 			})
 		}
 	default:
 		o.add(target+" is a disk of type "+kind+" that only its host has", "copy it into a file",
-			hypervisor.CanMove, hypervisor.CanSnapshot)
+			hypervisor.CanMove, hypervisor.CanCopyDisks)
 	}
 	if e.Has("shareable") && !e.Has("readonly") {
 		o.add(target+" is shareable with other guests", "remove <shareable/> with `virsh edit` if no other uses it",
-			hypervisor.CanMove, hypervisor.CanSnapshot)
+			hypervisor.CanMove, hypervisor.CanCopyDisks)
 	}
 	if e.Has("encryption") || source.Has("encryption") {
 		o.add(target+" is encrypted with a secret of its host", "encrypt inside the guest instead",
-			hypervisor.CanMove, hypervisor.CanSnapshot)
+			hypervisor.CanMove, hypervisor.CanCopyDisks)
 	}
 	if source.Has("dataStore") { // A restore would put a file without one under that element.
 		o.add("its definition names a data file of "+target, "merge the two with `qemu-img convert`",
-			hypervisor.CanSnapshot)
+			hypervisor.CanCopyDisks)
 	}
 	if source.Has("slices") {
-		o.add(target+" is only a slice of its volume", "copy it out with `virsh blockcopy`", hypervisor.CanSnapshot)
+		o.add(target+" is only a slice of its volume", "copy it out with `virsh blockcopy`", hypervisor.CanCopyDisks)
 	}
 	if e.Has("transient") {
 		o.add(target+" discards its changes at power-off", "remove <transient/> with `virsh edit`",

@@ -11,9 +11,9 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
-// restoreSteps define and start an instance again from its recorded disks, because its domain is
+// recreateDomainSteps define and start an instance again from its recorded disks, because its domain is
 // missing from its host.
-func restoreSteps() []Step {
+func recreateDomainSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
@@ -22,7 +22,7 @@ func restoreSteps() []Step {
 		{Name: "disks", Does: "Check that every recorded disk exists.", Is: hasAllDisks, Do: failDisksMissing},
 		giveTPMStep(),
 		{Name: "define", Does: "Define the domain with its stamp. If its pool holds no files, write the config " +
-			"drive again first.", Is: isDefined, Do: defineRestored, Undo: removeOwnDomain, Committed: true},
+			"drive again first.", Is: isDefined, Do: defineRecreated, Undo: removeOwnDomain, Committed: true},
 		giveFirmwareStep(),
 		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
 		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted, Do: verifyRunning},
@@ -33,7 +33,7 @@ func hasAllDisks(ctx context.Context, r *Runner) (bool, error) {
 	return r.disksExist(ctx, r.inst.Host, slices.DeleteFunc(slices.Clone(r.inst.Disks), r.inst.IsLooseDrive))
 }
 
-func defineRestored(ctx context.Context, r *Runner) error {
+func defineRecreated(ctx context.Context, r *Runner) error {
 	if i := slices.IndexFunc(r.inst.Disks, r.inst.IsLooseDrive); i >= 0 {
 		if err := r.renewLooseDrive(ctx, r.inst.Disks[i]); err != nil {
 			return err
