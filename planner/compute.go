@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/adopt"
+	"github.com/novaplan/novaplan/planner/internal/backup"
 	"github.com/novaplan/novaplan/planner/internal/check"
 	"github.com/novaplan/novaplan/planner/internal/create"
 	"github.com/novaplan/novaplan/planner/internal/diff"
@@ -24,6 +25,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/relocate"
 	"github.com/novaplan/novaplan/planner/internal/remove"
 	"github.com/novaplan/novaplan/planner/internal/replica"
+	"github.com/novaplan/novaplan/planner/internal/restore"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/survey"
@@ -132,9 +134,10 @@ func runPhases(given *input.Given) (*plan.Plan, findings) {
 	create.ReportUnrevived(given, holds, out)
 	updater.CopyShelvedImages(holds)
 	updater.DeliverKeysAfterRestores()
-	snapshot.Volumes(given, holds, hosts, volumes, out)
-	snapshot.Backups(given, holds, hosts, volumes, out, onlyChosen(given, found.Kept), backingUp)
-	snapshot.WarnRestoreProblems(given, out)
+	oneoff.AnswerForVolumes(given, volumes, out)
+	snapshot.Volumes(given, holds, volumes, out)
+	backup.PlanDue(given, holds, hosts, volumes, out, onlyChosen(given, found.Kept), backingUp)
+	restore.WarnOfProblems(given, out)
 	images.Precache(given, holds, hosts, out)
 	reviewAlterations(given, holds, hosts, out)
 	reviewTies(given, hosts, out)

@@ -1,23 +1,12 @@
 package planner
 
 import (
-	"iter"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/inplace"
-	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/spec"
 )
-
-// NextBackup returns the earliest time after now at which a backup becomes due, or the zero time if there is none.
-func NextBackup(st state.State, now time.Time) time.Time { return snapshot.NextBackup(st, now) }
-
-// BackupTurn says when something with a backup block is backed up.
-type BackupTurn = snapshot.Turn
-
-// BackupTurns yields the turn of everything that exists and has a backup block in the applied spec.
-func BackupTurns(st state.State) iter.Seq[BackupTurn] { return snapshot.Turns(st) }
 
 // EndOfWindow returns how and when an unconfirmed resize ends by itself. end is "" if the instance has none.
 func EndOfWindow(want *spec.Instance, have *state.Instance) (end spec.ResizeEnd, at time.Time) {

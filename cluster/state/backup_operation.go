@@ -47,12 +47,10 @@ func BackupOperation(job *BackupJob, reason Reason) Operation {
 	return Operation{Action: SnapshotOrBackup, Kind: MakeBackup, Backup: job, Reason: reason}
 }
 
-// RestoreOperation returns the operation that restores disks of an instance on its own host.
+// RestoreOperation returns the operation that restores disks of an instance on its own host. The caller sets its
+// Instance and From.
 func RestoreOperation(in *Instance, job *BackupJob, reason Reason) Operation {
-	return Operation{
-		Action: RebuildOrRestore, Kind: Restore, Instance: in.Address, From: in.Host, Build: new(*in), Backup: job,
-		Reason: reason,
-	}
+	return Operation{Action: RebuildOrRestore, Kind: Restore, Build: new(*in), Backup: job, Reason: reason}
 }
 
 // IsBackup reports whether an operation makes a backup, by the schedule or on request.

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -31,6 +32,17 @@ func (in *Instance) BackedUpDisks() (all []NamedDisk) {
 		}
 	}
 	return all
+}
+
+// UncopiedDevices names the guest's disks and folders of its host, which no snapshot or backup holds. It may return "".
+func (in *Instance) UncopiedDevices() string {
+	var names []string
+	for _, d := range in.Setup.OrNone().Devices {
+		if d.USB == "" {
+			names = append(names, d.String())
+		}
+	}
+	return strings.Join(names, " and ")
 }
 
 // AsBackup returns the snapshot as a backup. It is in no store.

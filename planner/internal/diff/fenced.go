@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/oneoff"
+	"github.com/novaplan/novaplan/planner/internal/restore"
 	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -90,7 +91,7 @@ func (c *comparison) sortRestored(inst *fleet.Instance, ask *plan.Ask) {
 		if inst.NewPools == nil {
 			survey.WarnUnusableDisks(c.given, c.hosts, c.draft, inst)
 		}
-		if oneoff.RestoreLost(c.given, c.draft, inst, ask) {
+		if restore.LostOnRequest(c.given, c.draft, inst, ask) {
 			inst.Restore.Details = append(inst.Restore.Details, survey.DescribeNewPools(inst.Have, inst.NewPools)...)
 			c.result.Lost = append(c.result.Lost, inst)
 		}
@@ -136,10 +137,10 @@ func judgeLoss(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 		return state.Reason{Code: plan.WaitsTied, Message: tie.Why}
 	case have.IsVolumeBacked() && !slices.ContainsFunc(have.BackedUpDisks(), isLocal): // All its data is shared.
 	case loss == spec.LossRestore && have.NeedsCopy():
-		if why := oneoff.RestoreNewest(given, inst); why.Code != "" {
+		if why := restore.LostUnasked(given, inst); why.Code != "" {
 			return why
 		}
-	case loss == spec.LossRebuild && inst.Want.Replica != nil && oneoff.OfferReplica(given, inst) != "":
+	case loss == spec.LossRebuild && inst.Want.Replica != nil && restore.OfferReplica(given, inst) != "":
 		return state.Reason{Code: plan.WaitsReplica,
 			Message: `on_host_loss is "rebuild", which would give up the data in its replica`}
 	case loss == spec.LossRebuild && have.HasLocalData() && inst.Want.Protection() != "":
@@ -199,7 +200,7 @@ func (c *comparison) waitsForHost(inst *fleet.Instance) bool {
 
 // adviseOnReplica says how a guest with a replica block comes back that doesn't by itself.
 func adviseOnReplica(given *input.Given, inst *fleet.Instance) string {
-	offer := cmp.Or(oneoff.OfferReplica(given, inst), guard.AdviseRestoreElsewhere(inst,
+	offer := cmp.Or(restore.OfferReplica(given, inst), guard.AdviseRestoreElsewhere(inst,
 		advise.Command("restore %s", inst.Address())+" uses a backup of any age."))
 	if inst.Want.OnHostLoss == spec.LossRebuild {
 		offer += " Without its replica block, it is rebuilt."
@@ -287,7 +288,7 @@ func offerReplicas(given *input.Given, stranded []*fleet.Instance) (lines []stri
 		if inst.Want == nil {
 			continue
 		}
-		if offer := oneoff.OfferReplica(given, inst); offer != "" {
+		if offer := restore.OfferReplica(given, inst); offer != "" {
 			lines = append(lines, fmt.Sprintf("%s has a replica. %s", inst.Address(), offer))
 		}
 	}

@@ -70,14 +70,15 @@ func (d *Draft) Add(j *Job, change *plan.Change) *Job {
 // Act adds and tracks a job that acts on an instance on its current host. It returns the job, whose Op and Change the
 // caller completes.
 func (d *Draft) Act(inst *fleet.Instance, action state.Action, shown plan.ChangeAction, reason state.Reason) *Job {
-	ch := &plan.Change{
-		Address: inst.Address(), Name: inst.Address().Short(), Action: shown, From: inst.Have.Host, Reason: reason,
-	}
-	j := &Job{
-		Op:   state.Operation{Action: action, Instance: inst.Address(), From: inst.Have.Host, Reason: reason},
-		From: -1, To: -1, Occupant: d.given.Occupant(inst.Have),
-	}
-	if action.Interrupts() {
+	return d.Perform(inst, state.Operation{Action: action, Reason: reason}, shown)
+}
+
+// Perform is Act for an operation that lacks only its instance and host.
+func (d *Draft) Perform(inst *fleet.Instance, op state.Operation, shown plan.ChangeAction) *Job {
+	op.Instance, op.From = inst.Address(), inst.Have.Host
+	ch := &plan.Change{Address: op.Instance, Name: op.Instance.Short(), Action: shown, From: op.From, Reason: op.Reason}
+	j := &Job{Op: op, From: -1, To: -1, Occupant: d.given.Occupant(inst.Have)}
+	if op.Action.Interrupts() {
 		ch.Interrupts = true
 		j.Op.Block = d.given.State.UpdateScope(inst.Want)
 	}
@@ -112,6 +113,16 @@ func (d *Draft) Track(a spec.Address, j *Job) { d.tracked[a] = append(d.tracked[
 // JobsOf returns the tracked jobs of an instance, volume or host: the unfinished approved ones, and the new ones that
 // change an existing instance.
 func (d *Draft) JobsOf(a spec.Address) []*Job { return d.tracked[a] }
+
+// FindJob returns the job with an action on an instance or an unattached volume, or nil.
+func (d *Draft) FindJob(action state.Action, subject spec.Address) *Job {
+	for _, j := range d.Jobs {
+		if j.Op.Action == action && j.Op.Subject() == subject {
+			return j
+		}
+	}
+	return nil
+}
 
 // RebuildsOrRestores reports whether a job gives an instance new disks on its host.
 func (d *Draft) RebuildsOrRestores(a spec.Address) bool {

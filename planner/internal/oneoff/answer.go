@@ -7,11 +7,13 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/backup"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/inplace"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/restore"
 	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -49,9 +51,9 @@ func Answer(
 			snapshot.TakeOnRequest(given, out, inst, ask)
 		}
 	case plan.AskBackup:
-		snapshot.BackUpOnRequest(given, out, inst, ask)
+		backup.OnRequest(given, out, inst, ask)
 	case plan.AskRestore:
-		snapshot.RestoreOnRequest(given, out, inst, ask)
+		restore.OnRequest(given, out, inst, ask)
 	}
 }
 

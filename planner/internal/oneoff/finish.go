@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/backup"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -21,7 +22,7 @@ import (
 func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	snapshot.DiscardOnRequest(given, out)
 	snapshot.RefuseSharedNames(given, out)
-	snapshot.TendOnRequest(given, out)
+	backup.TendOnRequest(given, out)
 	warnUnapplied(given, out)
 	liftStops(given, out)
 	for _, a := range slices.Sorted(maps.Keys(given.Desired.Unclear)) {
@@ -40,7 +41,7 @@ func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 			ask.Action == plan.AskScanBackups:
 		case ask.Action == plan.AskUndelete && ask.Instance.Kind() == "volume":
 			volumes.Undelete(ask.Instance)
-		case snapshot.IsAboutVolume(ask):
+		case isAboutVolume(ask):
 		default:
 			refuseUnmatched(given, out, ask)
 		}

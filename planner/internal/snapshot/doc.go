@@ -1,4 +1,4 @@
-// Package snapshot plans copies of root disks: those that snapshot blocks declare ([Reconcile]), those that a one-off
-// command requests ([TakeOnRequest]), and scheduled ones ([Backups]). It also plans the commands for
-// backups that are kept elsewhere: [BackUpOnRequest], [RestoreOnRequest] and [TendOnRequest].
+// Package snapshot plans snapshots: those that snapshot blocks declare ([Reconcile], [Volumes]), those that a command
+// requests ([TakeOnRequest]), and the volumes that are filled from them. Package backup decides when a scheduled one is
+// due, and package restore goes back to one.
 package snapshot

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
@@ -28,7 +27,7 @@ func plannedParts(given *input.Given, out *draft.Draft, j *draft.Job) (parts []s
 		return parts
 	}
 	in, _ := given.State.Instances.Get(string(j.Op.Instance))
-	if create := findJob(out, state.Create, j.Op.Instance); create != nil {
+	if create := out.FindJob(state.Create, j.Op.Instance); create != nil {
 		in = create.Op.Build
 	}
 	if in == nil {
@@ -46,16 +45,6 @@ func plannedParts(given *input.Given, out *draft.Draft, j *draft.Job) (parts []s
 		add(d.Name, in.PoolOf(d.Disk), d.Bytes)
 	}
 	return parts
-}
-
-// findJob returns the job with an action on an instance or an unattached volume, or nil.
-func findJob(out *draft.Draft, action state.Action, subject spec.Address) *draft.Job {
-	for _, j := range out.Jobs {
-		if j.Op.Action == action && j.Op.Subject() == subject {
-			return j
-		}
-	}
-	return nil
 }
 
 // describeParts says which disks are copied.
@@ -92,21 +81,10 @@ func warnBorrowed(out *draft.Draft, in *state.Instance, s *state.DiskSnapshot) {
 				Summary: fmt.Sprintf("%s will lack %s, which is read-only, shareable or in no pool", s.Address, d.Path)})
 		}
 	}
-	if in != nil && lackedDevices(in) != "" {
+	if in != nil && in.UncopiedDevices() != "" {
 		out.Warn(plan.Message{Code: plan.CodeHardware, Address: in.Address,
-			Summary: fmt.Sprintf("%s will lack %s", s.Address, lackedDevices(in))})
+			Summary: fmt.Sprintf("%s will lack %s", s.Address, in.UncopiedDevices())})
 	}
-}
-
-// lackedDevices names the disks and folders of its host that a guest has, which no copy of it holds. It may return "".
-func lackedDevices(in *state.Instance) string {
-	var names []string
-	for _, d := range in.Setup.OrNone().Devices {
-		if d.USB == "" {
-			names = append(names, d.String())
-		}
-	}
-	return strings.Join(names, " and ")
 }
 
 // refuseAsImage drops the jobs that would boot a guest from a snapshot that is no image.

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -30,6 +32,19 @@ func TakeOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, a
 		return
 	}
 	planSnapshot(given, out, inst.Address(), inst.Have, askedSnapshot(address, ask), draft.AskReason(ask))
+}
+
+// TakeVolumeOnRequest is TakeOnRequest for a volume.
+func TakeVolumeOnRequest(given *input.Given, volumes *volume.Ledger, out *draft.Draft, ask *plan.Ask) error {
+	if ask.AllDisks {
+		return errors.New("-all-disks goes with an instance")
+	}
+	address, ok := chooseAddress(given, out, ask.Instance.Tenant(), ask.Name, ask.Instance.Label())
+	if !ok {
+		return nil
+	}
+	c := &volumeCopier{given: given, volumes: volumes, out: out}
+	return c.take(askedSnapshot(address, ask), draft.AskReason(ask))
 }
 
 // askedSnapshot describes the snapshot that a one-off command requests.

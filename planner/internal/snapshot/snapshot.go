@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
-	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -93,7 +93,7 @@ func takeDeclared(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, s *s
 			Summary: fmt.Sprintf("%s can't be made: %s is shelved", s.Address, s.Instance),
 			Detail:  []string{"It is made when the instance is back."}})
 		return
-	case recorded && !isCopyable(hosts, out, in), !recorded && !created && given.Index.Instances[s.Instance] != nil:
+	case recorded && !guard.IsCopyable(hosts, out, in), !recorded && !created && given.Index.Instances[s.Instance] != nil:
 		return // The instance's problem is reported already.
 	case !recorded && !created:
 		m := plan.Message{Code: plan.CodeNoInstance, Address: s.Address, Source: s.Source,
@@ -131,15 +131,6 @@ func elementsOf(given *input.Given, block spec.Address) []string {
 		}
 	}
 	return all
-}
-
-// isCopyable reports whether an instance's domain was observed on its host, so that its disk can be copied. That of
-// an instance which this plan freezes can't.
-func isCopyable(hosts *fleet.Hosts, out *draft.Draft, in *state.Instance) bool {
-	h := hosts.Get(in.Host)
-	return h != nil && h.Reachable && in.Phase != state.Frozen &&
-		!slices.ContainsFunc(out.Freeze, func(f state.Freeze) bool { return f.Instance == in.Address }) &&
-		slices.ContainsFunc(h.Observed.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID })
 }
 
 // planSnapshot adds the job that takes a snapshot. in is nil if the instance is yet to be created.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
-	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -18,26 +17,14 @@ import (
 type volumeCopier struct {
 	given   *input.Given
 	holds   input.Holds
-	hosts   *fleet.Hosts
 	volumes *volume.Ledger
 	out     *draft.Draft
 }
 
-// IsAboutVolume reports whether Volumes answers a one-off command.
-func IsAboutVolume(ask *plan.Ask) bool {
-	return ask.Instance.Kind() == "volume" &&
-		slices.Contains([]plan.AskAction{plan.AskSnapshot, plan.AskBackup, plan.AskRestore, plan.AskRevert}, ask.Action)
-}
-
-// Volumes takes and restores snapshots of volumes, and gives new volumes their sources. The draft must already hold
+// Volumes takes the declared snapshots of volumes, and gives new volumes their sources. The draft must already hold
 // all other jobs on volumes.
-func Volumes(given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes *volume.Ledger, out *draft.Draft) {
-	c := &volumeCopier{given, holds, hosts, volumes, out}
-	for i := range given.Options.Asks {
-		if ask := &given.Options.Asks[i]; IsAboutVolume(ask) {
-			c.answer(ask)
-		}
-	}
+func Volumes(given *input.Given, holds input.Holds, volumes *volume.Ledger, out *draft.Draft) {
+	c := &volumeCopier{given, holds, volumes, out}
 	for i := range given.Spec.Snapshots {
 		b := &given.Spec.Snapshots[i]
 		if b.Volume == "" || len(given.Options.Asks) > 0 || !isToBeTaken(given, holds, out, b) {
@@ -91,7 +78,7 @@ func (c *volumeCopier) delayDeletion(deletion *draft.Job) {
 	}
 	for i := range c.given.Spec.Volumes {
 		if v := &c.given.Spec.Volumes[i]; v.SourceVolume == source {
-			await(v.Address, v.Source, findJob(c.out, state.CreateVolume, v.Address))
+			await(v.Address, v.Source, c.out.FindJob(state.CreateVolume, v.Address))
 		}
 	}
 	for i := range c.given.Spec.Snapshots {
@@ -108,68 +95,17 @@ func warnKept(out *draft.Draft, source, heir spec.Address, at spec.Source) {
 		Detail:  []string{"The next apply after that moves it to the trash."}})
 }
 
-func (c *volumeCopier) answer(ask *plan.Ask) {
-	var err error
-	verb := "copied"
-	if ask.Action == plan.AskRestore {
-		verb, err = "restored", c.restore(ask)
-	} else if ask.Action == plan.AskRevert {
-		verb, err = "reverted", c.restore(ask)
-	} else if ask.Action == plan.AskBackup {
-		verb, err = "backed up", c.backUp(ask)
-	} else if ask.AllDisks {
-		err = errors.New("-all-disks goes with an instance")
-	} else if address, ok := chooseAddress(c.given, c.out, ask.Instance.Tenant(), ask.Name, ask.Instance.Label()); ok {
-		err = c.take(askedSnapshot(address, ask), draft.AskReason(ask))
-	}
-	if err != nil {
-		c.out.Fail(plan.Message{Code: plan.CodeVolume, Address: ask.Instance, Blocks: true,
-			Summary: fmt.Sprintf("%s can't be %s: %v", ask.Instance, verb, err)})
-	}
-}
-
-// locate returns a volume that exists or is about to, and a host through which it can be read.
-func (c *volumeCopier) locate(a spec.Address) (*state.Volume, spec.Address, error) {
-	if create := findJob(c.out, state.CreateVolume, a); create != nil {
-		return create.Op.Volume, create.Op.To, nil
-	}
-	v, ok := c.given.State.Volumes.Get(string(a))
-	switch {
-	case ok:
-	case c.given.Index.Volumes[a] != nil:
-		return nil, "", fmt.Errorf("%s isn't made yet", a)
-	case slices.ContainsFunc(c.given.Spec.Volumes, func(v spec.Volume) bool { return v.Address.Block() == a }):
-		return nil, "", fmt.Errorf("%s has count or for_each: name one of its elements", a)
-	default:
-		return nil, "", fmt.Errorf("there is no %s; `novaplan status` lists the volumes", a)
-	}
-	if in, attached := c.given.State.Instances.Get(string(v.Instance)); attached {
-		if obstacle := in.Lacks(state.CanCopyDisks); obstacle != nil {
-			return nil, "", fmt.Errorf("%s %s", in.Address, obstacle)
-		}
-		if !isCopyable(c.hosts, c.out, in) && in.Phase != state.Building {
-			return nil, "", fmt.Errorf("%s has %s, and is frozen or out of reach", in.Address, a)
-		}
-		return v, in.Host, nil
-	}
-	h := c.volumes.AccessHost(v)
-	if h == nil {
-		return nil, "", fmt.Errorf("no host that has %s answers", a)
-	}
-	return v, h.Address(), nil
-}
-
 // take adds the job that takes a snapshot of a volume. The record keeps it apart from other work on the volume and on
 // its instance.
 func (c *volumeCopier) take(s *state.DiskSnapshot, reason state.Reason) error {
-	v, host, err := c.locate(s.Volume)
+	v, host, err := c.volumes.Locate(s.Volume)
 	if err != nil {
 		return err
 	}
 	j := &draft.Job{From: -1, To: -1, Op: state.Operation{
 		Action: state.SnapshotOrBackup, Kind: state.OfDisks, From: host, Volume: v, Snapshot: s, Reason: reason,
 	}}
-	if create := findJob(c.out, state.CreateVolume, v.Address); create != nil {
+	if create := c.out.FindJob(state.CreateVolume, v.Address); create != nil {
 		j.WaitFor(create)
 	}
 	of := "of " + string(s.Volume)
@@ -221,7 +157,7 @@ func (c *volumeCopier) fill(j *draft.Job, want *spec.Volume) error {
 	if err != nil {
 		return fmt.Errorf("%w; choose one with disk", err)
 	}
-	return c.checkPart(source, part, j.Op.Volume)
+	return c.volumes.CheckPart(source, part, j.Op.Volume)
 }
 
 // needs reports whether a job can only run after another.
@@ -230,17 +166,6 @@ func (c *volumeCopier) needs(j, other *draft.Job, seen map[*draft.Job]bool) bool
 		return j == other
 	}
 	seen[j] = true
-	return c.needs(findJob(c.out, state.Create, j.Op.Instance), other, seen) ||
+	return c.needs(c.out.FindJob(state.Create, j.Op.Instance), other, seen) ||
 		slices.ContainsFunc(j.After, func(before *draft.Job) bool { return c.needs(before, other, seen) })
-}
-
-// checkPart fails unless a disk of a snapshot can be copied into a volume now.
-func (c *volumeCopier) checkPart(s *state.DiskSnapshot, part state.SnapshotPart, into *state.Volume) error {
-	if err := checkFits(part.Of, into); err != nil {
-		return err
-	}
-	if h := c.hosts.Get(s.Host); s.Host != "" && !part.Pool.Shared && (h == nil || !h.Reachable) {
-		return fmt.Errorf("%s is on %s, which doesn't answer", s.Address, c.given.HostName(s.Host))
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package snapshot
+package backup
 
 import (
 	"cmp"
@@ -14,21 +14,21 @@ const day = 24 * time.Hour
 
 // sortByUrgency puts the backups first whose next one would be due soonest. So those that missed a night come before
 // tonight's, and hourly ones don't wait for all nightly ones. The others keep the order of the night before.
-func sortByUrgency(due []*backup) {
-	deadline := func(b *backup) time.Time { return b.Due.Add(min(b.Rules.Interval, day)) }
-	slices.SortStableFunc(due, func(a, b *backup) int {
+func sortByUrgency(due []*dueCopy) {
+	deadline := func(b *dueCopy) time.Time { return b.Due.Add(min(b.Rules.Interval, day)) }
+	slices.SortStableFunc(due, func(a, b *dueCopy) int {
 		return cmp.Or(deadline(a).Compare(deadline(b)), a.Last.Compare(b.Last))
 	})
 }
 
 // selectStartable returns the backups that can begin at once. The drift controller queues no others, because an
 // instance with a queued backup isn't repaired, and the backup ahead of it may take hours.
-func selectStartable(given *input.Given, due []*backup) (startable []*backup) {
+func selectStartable(given *input.Given, due []*dueCopy) (startable []*dueCopy) {
 	if given.State.IsPoolWritingFull(given.Spec.Backup.WithDefaults()) {
-		due = slices.DeleteFunc(due, func(b *backup) bool { return b.Rules.Pool != "" })
+		due = slices.DeleteFunc(due, func(b *dueCopy) bool { return b.Rules.Pool != "" })
 	}
 	others, streams := countTurns(given, false), countTurns(given, true)
-	picked := map[*backup]bool{}
+	picked := map[*dueCopy]bool{}
 	for rank := range lastRank + 1 {
 		for _, b := range due {
 			t := others

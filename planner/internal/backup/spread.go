@@ -1,4 +1,4 @@
-package snapshot
+package backup
 
 import (
 	"slices"
@@ -27,7 +27,7 @@ type fullCopy struct {
 }
 
 // spreadFullCopies decides which of the backups are full ahead of their time.
-func spreadFullCopies(given *input.Given, tt *timetable, due []*backup) {
+func spreadFullCopies(given *input.Given, tt *timetable, due []*dueCopy) {
 	if len(due) == 0 {
 		return
 	}

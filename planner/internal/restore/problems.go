@@ -1,4 +1,4 @@
-package snapshot
+package restore
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/backup"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -29,8 +30,8 @@ type poolNeed struct {
 	mib  int64
 }
 
-// RestoreProblems returns the known reasons why backups of s could not be restored, in spec order.
-func RestoreProblems(st state.State, s *spec.Spec, seen *observed.Fleet) []Problem {
+// Problems returns the known reasons why backups of s could not be restored, in spec order.
+func Problems(st state.State, s *spec.Spec, seen *observed.Fleet) []backup.Problem {
 	always := func(*spec.Instance) bool { return true }
 	c := &restoreCheck{st: st, spec: s, seen: seen}
 	c.poolOf = func(in *spec.Instance) state.Pool { return c.poolAt(cmp.Or(in.Pool, s.DefaultPool())) }
@@ -38,7 +39,7 @@ func RestoreProblems(st state.State, s *spec.Spec, seen *observed.Fleet) []Probl
 }
 
 // run checks some instances, and for some of those also the place of their backups.
-func (c *restoreCheck) run(checks, checksPlace func(*spec.Instance) bool) (all []Problem) {
+func (c *restoreCheck) run(checks, checksPlace func(*spec.Instance) bool) (all []backup.Problem) {
 	for i := range c.spec.Instances {
 		in := &c.spec.Instances[i]
 		if !in.Backup.HasPlace() || !checks(in) {
@@ -61,7 +62,7 @@ func (c *restoreCheck) run(checks, checksPlace func(*spec.Instance) bool) (all [
 		}
 		for _, why := range whys {
 			if why != "" {
-				all = append(all, Problem{Instance: in.Address, Host: host, Why: why})
+				all = append(all, backup.Problem{Instance: in.Address, Host: host, Why: why})
 			}
 		}
 	}
@@ -186,9 +187,9 @@ func (c *restoreCheck) checkPlace(b *spec.Backup, disks []state.Pool) string {
 	return ""
 }
 
-// WarnRestoreProblems adds one warning for each cause among the RestoreProblems of the stack's instances, or of those
+// WarnOfProblems adds one warning for each cause among the Problems of the stack's instances, or of those
 // that a command backs up. A place may have been chosen on purpose, so only the plan that chooses it warns of it.
-func WarnRestoreProblems(given *input.Given, out *draft.Draft) {
+func WarnOfProblems(given *input.Given, out *draft.Draft) {
 	asks := given.Options.Asks
 	checks := func(in *spec.Instance) bool {
 		return given.Owns(in.Address) && (len(asks) == 0 || slices.ContainsFunc(asks, func(a plan.Ask) bool {

@@ -1,4 +1,4 @@
-package snapshot
+package backup
 
 import (
 	"errors"
@@ -6,11 +6,8 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
-	"github.com/novaplan/novaplan/planner/internal/fleet"
-	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -18,48 +15,6 @@ import (
 
 // listHint ends the messages about a backup that was not found.
 const listHint = "`novaplan backup list` shows what there is, and backup scan adds those of a folder or pool."
-
-// backupJobOf returns the job that backs up an instance. On failure it adds an error.
-func backupJobOf(given *input.Given, out *draft.Draft, in *spec.Instance) (*state.BackupJob, bool) {
-	job, err := newBackupJob(given.Index, in.Backup, in.Address.Tenant())
-	if err != nil {
-		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
-			Summary: fmt.Sprintf("%s can't be backed up: %s", in.Address, err)})
-	}
-	return job, err == nil
-}
-
-func describeCopy(want *spec.Instance, have *state.Instance, job *state.BackupJob) string {
-	text := phrase.Count(len(have.BackedUpDisks()), "disk", "disks") + " to " + describePlaces(want.Backup, job)
-	if lacked := lackedDevices(have); lacked != "" {
-		text += ", without " + lacked
-	}
-	return text
-}
-
-// BackUpOnRequest plans the backup that a one-off command requests.
-func BackUpOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
-	if !inst.Want.Backup.HasPlace() {
-		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: inst.Address(), Source: inst.Source(), Blocks: true,
-			Summary: fmt.Sprintf("%s has no place for backups", inst.Address()),
-			Detail: []string{
-				"Give it a backup block with a pool or a folder, and apply that first:",
-				"  backup {", `    interval = "24h"`, `    folder   = "backups"`, "  }",
-				guard.Advise(inst, plan.Ask{Action: plan.AskSnapshot},
-					advise.Command("snapshot %s", inst.Address())+" copies its root disk into its own pool."),
-			}})
-		return
-	}
-	if inst.Domain == nil {
-		guard.ReportWrongPower(out, inst, "be backed up", "there")
-		return
-	}
-	if job, ok := backupJobOf(given, out, inst.Want); ok && !guard.RefuseObstacle(out, inst, state.CanCopyDisks) {
-		j := out.Act(inst, state.SnapshotOrBackup, plan.ActSnapshotOrBackup, draft.AskReason(ask))
-		j.Op.Kind, j.Op.Backup, job.Asked = state.MakeBackup, job, true
-		j.Change.Details = []string{"a backup of " + describeCopy(inst.Want, inst.Have, job)}
-	}
-}
 
 // TendOnRequest plans the commands that verify, discard and look for backups.
 func TendOnRequest(given *input.Given, out *draft.Draft) {

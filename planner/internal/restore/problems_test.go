@@ -1,4 +1,4 @@
-package snapshot
+package restore
 
 import (
 	"strings"
@@ -49,7 +49,7 @@ func TestRestoreProblems(t *testing.T) {
 		st.Instances = st.Instances.With("instance.db", have)
 		st.Backups = st.Backups.With("x",
 			&state.Backup{UUID: "u", Disks: []state.BackupDisk{{Name: "root", FileBytes: 100 << 20}}})
-		got := RestoreProblems(st, s, &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": a, "host.b": b}})
+		got := Problems(st, s, &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": a, "host.b": b}})
 		if len(got) != min(len(c.want), 1) || c.want != "" && !strings.Contains(got[0].Why, c.want) {
 			t.Errorf("%s: %v", name, got)
 		}

@@ -1,4 +1,4 @@
-package snapshot
+package backup
 
 import (
 	"fmt"
@@ -36,11 +36,11 @@ func TestTurnsAreShared(t *testing.T) {
 			op := backupAt(strings.Split(word, ":"))
 			given.State.Operations = given.State.Operations.With(fmt.Sprint(n), op)
 		}
-		var due []*backup
+		var due []*dueCopy
 		for word := range strings.FieldsSeq(c.due) {
 			host, address, _ := strings.Cut(word, ":")
 			turn := Turn{Address: spec.Address(address), Rules: &spec.Backup{}}
-			due = append(due, &backup{Turn: turn, host: spec.Address(host)})
+			due = append(due, &dueCopy{Turn: turn, host: spec.Address(host)})
 		}
 		var got []string
 		for _, b := range selectStartable(given, due) {

@@ -1,4 +1,4 @@
-package snapshot
+package backup
 
 import (
 	"iter"
@@ -102,4 +102,20 @@ func NextBackup(st state.State, now time.Time) (next time.Time) {
 		}
 	}
 	return next
+}
+
+// lastBackups returns when the last backup of each instance was made, by UUID.
+func lastBackups(st state.State) map[string]time.Time {
+	last := map[string]time.Time{}
+	for _, s := range st.Snapshots.All() {
+		if s.ScheduledFor != "" && s.At.After(last[s.ScheduledFor]) {
+			last[s.ScheduledFor] = s.At
+		}
+	}
+	for uuid, at := range st.LastBackups() {
+		if at.After(last[uuid]) {
+			last[uuid] = at
+		}
+	}
+	return last
 }

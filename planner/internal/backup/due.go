@@ -1,10 +1,8 @@
-package snapshot
+package backup
 
 import (
 	"fmt"
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -13,13 +11,14 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// backup is a backup that is due.
-type backup struct {
+// dueCopy is a backup or a scheduled snapshot that is due.
+type dueCopy struct {
 	Turn
 	want      *spec.Instance
 	have      *state.Instance
@@ -31,9 +30,9 @@ type backup struct {
 	obstacle  string       // why it can't be made, or ""
 }
 
-// Backups plans the backups that are due, if their windows are open. A backup runs after the other
+// PlanDue plans the backups and scheduled snapshots that are due, if their windows are open. Each runs after the other
 // jobs of its instance, unless one of them replaces the disk. backingUp is the result of pending.Resume.
-func Backups(
+func PlanDue(
 	given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes *volume.Ledger, out *draft.Draft,
 	kept []*fleet.Instance, backingUp map[spec.Address]bool,
 ) {
@@ -46,21 +45,21 @@ func Backups(
 		return
 	}
 	tt := newTimetable(given.State)
-	due := dueBackups(given, holds, hosts, out, tt, kept)
-	due = append(due, (&volumeCopier{given, holds, hosts, volumes, out}).dueBackups(tt)...)
+	due := dueForInstances(given, holds, hosts, out, tt, kept)
+	due = append(due, dueForVolumes(given, holds, volumes, out, tt)...)
 	storing := given.State.StoringBackups()
-	due = slices.DeleteFunc(due, func(b *backup) bool { return storing[b.Address] })
+	due = slices.DeleteFunc(due, func(b *dueCopy) bool { return storing[b.Address] })
 	warnLeftOut(given, out, due)
-	due = slices.DeleteFunc(due, func(b *backup) bool { return b.obstacle != "" })
+	due = slices.DeleteFunc(due, func(b *dueCopy) bool { return b.obstacle != "" })
 	if sortByUrgency(due); given.Options.Unasked {
 		due = selectStartable(given, due)
 	}
 	spreadFullCopies(given, tt, due)
 	taken := map[spec.Address]bool{}
 	for _, b := range due {
-		address := backupName(given, b.want, taken)
+		address := snapshot.ScheduledAddress(given, b.want, taken)
 		taken[address] = true
-		planBackup(given, out, b, address)
+		planCopy(given, out, b, address)
 	}
 }
 
@@ -115,11 +114,11 @@ func warnBandwidth(given *input.Given, out *draft.Draft) {
 }
 
 // warnLeftOut adds one warning for each obstacle to backups that are due.
-func warnLeftOut(given *input.Given, out *draft.Draft, due []*backup) {
+func warnLeftOut(given *input.Given, out *draft.Draft, due []*dueCopy) {
 	if !given.AnswersForAllWork() {
 		return
 	}
-	var firsts []*backup
+	var firsts []*dueCopy
 	subjects := map[string][]spec.Address{}
 	for _, b := range due {
 		if b.obstacle == "" {
@@ -137,13 +136,13 @@ func warnLeftOut(given *input.Given, out *draft.Draft, due []*backup) {
 	}
 }
 
-// dueBackups returns the backups that are due, in spec order. It leaves those to a later plan that only other work on
+// dueForInstances returns the backups that are due, in spec order. It leaves those to a later plan that only other work on
 // their instance keeps from being made.
-func dueBackups(
+func dueForInstances(
 	given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft, tt *timetable, kept []*fleet.Instance,
-) []*backup {
-	var due []*backup
-	of := map[spec.Address]*backup{}
+) []*dueCopy {
+	var due []*dueCopy
+	of := map[spec.Address]*dueCopy{}
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
 		if in.Backup == nil || !given.Owns(in.Address) || slices.Contains(given.Options.NoBackup, in.Address) {
@@ -163,7 +162,7 @@ func dueBackups(
 			obstacle = fmt.Sprintf("it %s", o)
 		}
 		if turn := tt.turnOf(in.Address, in.Backup, have.UUID, have.CreatedAt); !turn.Next(given.Now).After(given.Now) {
-			b := &backup{Turn: turn, want: in, have: have, host: have.Host, obstacle: obstacle}
+			b := &dueCopy{Turn: turn, want: in, have: have, host: have.Host, obstacle: obstacle}
 			of[in.Address], due = b, append(due, b)
 		}
 	}
@@ -180,7 +179,7 @@ func dueBackups(
 			b.jobs = append(b.jobs, j)
 		}
 	}
-	return slices.DeleteFunc(due, func(b *backup) bool {
+	return slices.DeleteFunc(due, func(b *dueCopy) bool {
 		if b.isPossible() {
 			return false
 		}
@@ -198,7 +197,7 @@ func dueBackups(
 }
 
 // isPossible reports whether there is a disk to copy when the rest of the plan is done.
-func (b *backup) isPossible() bool {
+func (b *dueCopy) isPossible() bool {
 	rescued := b.have.Rescued()
 	for _, j := range b.jobs {
 		switch {
@@ -213,22 +212,23 @@ func (b *backup) isPossible() bool {
 	return b.reachable && !rescued
 }
 
-// planBackup adds the job that makes a backup.
-func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Address) {
+// planCopy adds the job that makes a backup, or else the scheduled snapshot with this address.
+func planCopy(given *input.Given, out *draft.Draft, b *dueCopy, address spec.Address) {
 	reason := state.Reason{Code: plan.ReasonBackup, Message: "the first one"}
 	if !b.Last.IsZero() {
 		reason.Message = fmt.Sprintf("the last one is %s old", phrase.Age(given.Now.Sub(b.Last)))
 	}
-	op := state.Operation{Action: state.SnapshotOrBackup, Instance: b.want.Address, From: b.have.Host, Reason: reason}
+	var op state.Operation
 	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(b.have.Size.DiskMiB<<20))
 	if !b.want.Backup.HasPlace() {
-		op.Snapshot = &state.DiskSnapshot{Address: address, ScheduledFor: b.have.UUID}
+		op = snapshot.ScheduledOperation(address, b.have.UUID, reason)
 	} else if job, ok := backupJobOf(given, out, b.want); ok {
-		op.Kind, op.Backup, detail = state.MakeBackup, job, describeCopy(b.want, b.have, job)
+		op, detail = state.BackupOperation(job, reason), describeCopy(b.want, b.have, job)
 		op.Backup.Full = b.full
 	} else {
 		return
 	}
+	op.Instance, op.From = b.want.Address, b.have.Host
 	if b.volume != nil {
 		op.Instance, op.Volume = "", b.volume
 	}
@@ -239,35 +239,4 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 		Address: b.want.Address, Name: b.want.Address.Short(), Action: plan.ActScheduledCopy, From: b.have.Host,
 		Reason: reason, Details: []string{detail}, Facts: plan.Facts{Snapshot: op.Snapshot != nil},
 	})
-}
-
-// backupName names a backup after its instance and the time.
-func backupName(given *input.Given, in *spec.Instance, taken map[spec.Address]bool) spec.Address {
-	name := in.Name + "-backup-" + given.Now.UTC().Format("20060102T150405Z")
-	for n := 1; ; n++ {
-		address := spec.NewAddress("snapshot", name).In(in.Address.Tenant())
-		if n > 1 {
-			address = spec.NewAddress("snapshot", name+"-"+strconv.Itoa(n)).In(in.Address.Tenant())
-		}
-		if _, made := given.State.Snapshots.Get(string(address)); !made && !taken[address] &&
-			given.Index.Images[address] == nil {
-			return address
-		}
-	}
-}
-
-// lastBackups returns when the last backup of each instance was made, by UUID.
-func lastBackups(st state.State) map[string]time.Time {
-	last := map[string]time.Time{}
-	for _, s := range st.Snapshots.All() {
-		if s.ScheduledFor != "" && s.At.After(last[s.ScheduledFor]) {
-			last[s.ScheduledFor] = s.At
-		}
-	}
-	for uuid, at := range st.LastBackups() {
-		if at.After(last[uuid]) {
-			last[uuid] = at
-		}
-	}
-	return last
 }

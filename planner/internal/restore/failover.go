@@ -1,4 +1,4 @@
-package snapshot
+package restore
 
 import (
 	"cmp"
@@ -51,9 +51,9 @@ func describeLoss(given *input.Given, at time.Time) string {
 	return fmt.Sprintf("that data is %s old, and what was written since is lost", ageOf(given, at))
 }
 
-// RestoreUnasked sets the Restore of a lost instance to the newer of its replica and its newest backup, or returns why
+// LostUnasked sets the Restore of a lost instance to the newer of its replica and its newest backup, or returns why
 // the instance waits.
-func RestoreUnasked(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
+func LostUnasked(given *input.Given, inst *fleet.Instance) (waits state.Reason) {
 	replica, flaw := findReplica(given, inst)
 	if why := explainUnreadBackup(given, inst, replica); why != "" && replica != nil {
 		return state.Reason{Code: plan.WaitsReplica, Message: "its replica is older than a backup: " + why}

@@ -1,4 +1,4 @@
-package snapshot
+package restore
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -29,8 +30,8 @@ type restorer struct {
 	replaced []state.Replacement
 }
 
-// RestoreOnRequest plans to replace disks of an instance by those of a backup or a snapshot.
-func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+// OnRequest plans to replace disks of an instance by those of a backup or a snapshot.
+func OnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
 	r := &restorer{given: given, out: out, inst: inst, ask: ask}
 	if ask.Replica {
 		r.refuseFailover()
@@ -43,17 +44,16 @@ func RestoreOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance
 	if !r.decide(inst.Have) {
 		return
 	}
-	j := out.Act(inst, state.RebuildOrRestore, plan.ActRestoreBackup, draft.AskReason(ask))
-	j.Op.Kind, j.Op.Build, j.Op.Backup = state.Restore, new(*inst.Have), &r.job
+	j := out.Perform(inst, state.RestoreOperation(inst.Have, &r.job, draft.AskReason(ask)), plan.ActRestoreBackup)
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Change.Details = append(r.describe(),
 		"what is replaced goes to the trash for "+phrase.Duration(inst.Have.TrashRetention))
 	out.ReplacedDisks += len(r.replaced) - 1
 }
 
-// RestoreLost decides the disks of an instance on a fenced host that is to be restored on another. It sets Restore, or
-// adds an error and returns false. Package relocate finds the host.
-func RestoreLost(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
+// LostOnRequest decides the disks of an instance on a fenced host that is to be restored on another. It sets Restore,
+// or adds an error and returns false. Package relocate finds the host.
+func LostOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) bool {
 	r := &restorer{given: given, out: out, inst: inst, ask: ask}
 	if ask.Replica {
 		return r.checkUnambiguous() && r.failOver()
@@ -342,4 +342,17 @@ func (r *restorer) describe() []string {
 		text += fmt.Sprintf(", a backup of %s of %s", b.Instance, origin)
 	}
 	return append([]string{text}, r.describeSystem()...)
+}
+
+// restoreCommand returns the command that restores the same data to another address.
+func restoreCommand(to spec.Address, ask *plan.Ask) string {
+	format, operands := "restore %s", []any{to}
+	for _, flag := range []struct{ name, value string }{
+		{"backup", ask.Name}, {"snapshot", ask.Snapshot}, {"from", ask.From}, {"disk", ask.Disk},
+	} {
+		if flag.value != "" {
+			format, operands = format+" -"+flag.name+" %s", append(operands, flag.value)
+		}
+	}
+	return advise.Command(format, operands...)
 }
