@@ -2,147 +2,323 @@ package state
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
 
-// BackupRules returns the backup block that applies to an address, or nil.
-func (d *Desired) BackupRules(a spec.Address) *spec.Backup {
-	if in := d.Index.BackupSubject(a); in != nil {
-		return in.Backup
-	}
-	return nil
+// BackupStore is where backups are kept: a folder on the controller, a bucket, or else a pool.
+type BackupStore struct {
+	Folder string       `json:"folder,omitempty"` // if it is relative, then to the controller's folder for backups
+	Pool   Pool         `json:"pool,omitzero"`
+	Host   spec.Address `json:"host,omitempty"` // that has the pool; any host for a shared one
+	// Bucket is a spec.Bucket.URL.
+	Bucket string `json:"bucket,omitempty"`
+	// Key is the public key to which a backup's files in the store are encrypted, or "".
+	Key string `json:"key,omitempty"`
+	// Managed marks a copy that copy_to has made. It is deleted with its backup.
+	Managed bool `json:"managed,omitempty"`
+	// Dir is the subfolder of the store that has a backup's files, or "" for its top.
+	Dir string `json:"dir,omitempty"`
 }
 
-// BackupHost returns the host against whose limit of backups an operation counts, or "" if it reads for none.
-func (st State) BackupHost(op *Operation) spec.Address {
-	if !op.ReadsForBackup() {
-		return ""
+// Subpool returns the folder with a backup's files in the form of a pool, as which hosts reach it.
+func (s BackupStore) Subpool() Pool {
+	if s.Dir == "" {
+		return s.Pool
 	}
-	if in, ok := st.Instances.Get(string(op.Instance)); ok {
-		return in.Host
-	}
-	return op.From
+	return Pool{Path: path.Join(s.Pool.Dir(), s.Dir), Shared: s.Pool.Shared}
 }
 
-// StreamsToBucket reports whether an operation is a backup that reads its disks only as fast as a bucket takes them.
-// Such backups have turns of their own, on each host and in the fleet, so that a slow uplink holds up no others.
-func (st State) StreamsToBucket(op *Operation) bool {
-	return st.Level >= levelDrift && op.IsBackup() && op.Backup != nil && op.Backup.Store.Bucket != ""
+// InPool reports whether the store is reached through a host.
+func (s BackupStore) InPool() bool { return s.Folder == "" && s.Bucket == "" }
+
+// FolderStore returns the store of a folder that spec.CheckBackupFolder accepts. Each tenant has its own tree.
+func FolderStore(folder, tenant string) BackupStore {
+	if tenant != "" {
+		return BackupStore{Folder: path.Join("stacks", tenant, path.Clean("/"+folder))}
+	}
+	return BackupStore{Folder: path.Clean(folder)}
 }
 
-// checkBackupLimit limits the backups that read disks on each host. As many again may be storing what they have read,
-// but no more, because their temporary files would fill the host.
-func (t *transition) checkBackupLimit(op *Operation) *Refusal {
-	host := t.BackupHost(op)
-	if host == "" {
-		return nil
-	}
-	limits := t.Whole().Backup.WithDefaults()
-	if op.IsBackup() && op.Backup.Store.InPool() && op.SharesFleetsTurns() && t.IsPoolWritingFull(limits) {
-		return refuse(LimitReached, "%d backups are being written into pools", limits.ParallelTotal)
-	}
-	running, storing, most := 0, 0, limits.ParallelPerHost
-	for _, other := range t.Running() {
-		if t.StreamsToBucket(other) != t.StreamsToBucket(op) {
-			continue
-		}
-		if other.IsStoring() && other.From == host {
-			storing++
-		}
-		if t.BackupHost(other) != host {
-			continue
-		}
-		if running++; most == 1 && (op.Owner() == "" || op.Owner() == other.Owner() || t.Level < levelDrift) {
-			return refuse(LimitReached, "%s is being copied, and %s does that one at a time", other.Subject(), host)
-		}
-	}
-	if running >= most {
-		return refuse(LimitReached, "%d backups are under way on %s, the most is %d", running, host, most)
-	}
-	if running+storing >= 2*most {
-		return refuse(LimitReached, "%s has yet to store %d backups that it has read", host, storing)
-	}
-	return nil
+// Same reports whether two stores hold the same files, in whichever subfolders.
+func (s BackupStore) Same(o BackupStore) bool {
+	return s.Folder == o.Folder && s.Bucket == o.Bucket &&
+		(!s.InPool() || PoolKey(s.Host, s.Pool) == PoolKey(o.Host, o.Pool))
 }
 
-// Rotates reports whether newer snapshots will replace a snapshot. They do if it was scheduled for an existing instance
-// whose backup block has no place, has no snapshot block of its own, and is not marked as Asked.
-func (st State) Rotates(s *DiskSnapshot) bool {
-	if s.ScheduledFor == "" || s.Asked || st.Desired == nil || st.Desired.Index.Images[s.Address] != nil {
-		return false
+// String describes the store for people.
+func (s BackupStore) String() string {
+	switch {
+	case s.Folder != "":
+		return "folder " + s.Folder
+	case s.Bucket != "":
+		return "bucket " + s.Bucket
+	case s.Pool.Shared:
+		return "pool " + s.Pool.Dir()
 	}
-	want := st.Desired.Index.Instances[s.Instance]
-	have, ok := st.Instances.Get(string(s.Instance))
-	return want != nil && want.Backup != nil && !want.Backup.HasPlace() && ok && have.UUID == s.ScheduledFor
+	return fmt.Sprintf("pool %s of %s", s.Pool.Dir(), s.Host)
 }
 
-// StepUnsoundPrefix, followed by the path of a scheduled snapshot, is committed by the operation that takes the next
-// one if that file is missing, truncated or out of reach. Such a snapshot displaces no other.
-const StepUnsoundPrefix = "unsound "
+// Backup is a copy of all disks of an instance from one instant, in a store. Its manifest there says the same, so the
+// record can learn it again.
+type Backup struct {
+	ID       string       `json:"id"`       // see BackupID
+	Instance spec.Address `json:"instance"` // its stack owns the backup
+	UUID     string       `json:"uuid"`     // of the instance
+	At       time.Time    `json:"at"`
+	Store    BackupStore  `json:"store,omitzero"`
+	// Parent is the backup in the same store that the incremental disks add to, or "" if all disks are whole.
+	Parent  string       `json:"parent,omitempty"`
+	Disks   []BackupDisk `json:"disks"`
+	Guest   BackupGuest  `json:"guest"`
+	Still   bool         `json:"still,omitempty"`   // the guest agent quiesced the file systems
+	Running bool         `json:"running,omitempty"` // the guest was running
+	Pinned  bool         `json:"pinned,omitempty"`  // no rule prunes it; see pinBackups
+	Checked time.Time    `json:"checked,omitzero"`  // when its files were last read
+	Damage  string       `json:"damage,omitempty"`  // what was wrong with them then
+	// Origin is set if another fleet has made the backup; see State.OriginOf. Its files are never deleted. Copies are
+	// further stores with all its files, from a scan or from copy_to.
+	Origin *BackupOrigin `json:"origin,omitempty"`
+	Copies []BackupStore `json:"copies,omitempty"`
+	// MadeOn is the host that the guest had.
+	MadeOn spec.Address `json:"made_on,omitempty"`
+	// Unreadable says why its files couldn't be read at the time Tried, which is after Checked. They may well be sound.
+	Unreadable string    `json:"unreadable,omitempty"`
+	Tried      time.Time `json:"tried,omitzero"`
+}
 
-// rotateSnapshots discards an instance's oldest scheduled snapshots beyond the number that its backup block keeps.
-func (t *transition) rotateSnapshots(op *Operation, made *DiskSnapshot) {
-	if !t.Rotates(made) {
+// BackupDisk is one disk in a backup: a compressed qcow2 file.
+type BackupDisk struct {
+	Name        string `json:"name"`             // see Instance.BackedUpDisks
+	Path        string `json:"path"`             // of the disk that was copied
+	Volume      string `json:"volume,omitempty"` // the UUID, if that was a volume
+	Serial      string `json:"serial,omitempty"` // of the volume
+	Bytes       int64  `json:"bytes"`            // virtual size
+	Incremental bool   `json:"incremental,omitempty"`
+	FileBytes   int64  `json:"file_bytes"`           // of the qcow2 file
+	StoredBytes int64  `json:"stored_bytes"`         // after compression
+	Digest      string `json:"digest"`               // "sha256:..." of the compressed file
+	FirstPath   string `json:"first_path,omitempty"` // see Disk.FirstPath
+
+	WhyFull FullReason `json:"why_full,omitempty"`
+
+	// Sums is "sha256:..." of the list of its clusters' checksums, or "".
+	Sums string `json:"sums,omitempty"`
+	// Compared says that the increment was found by reading the whole disk, because no bitmap had the changes.
+	Compared bool `json:"compared,omitempty"`
+	// BasePath is the Path of the full copy that an increment stands on, if the disk has another by now.
+	BasePath string `json:"base_path,omitempty"`
+}
+
+// Continues reports whether two entries of a chain are of the same disk at the same size.
+func (d BackupDisk) Continues(earlier BackupDisk) bool {
+	return d.chainPath() == earlier.chainPath() && d.Bytes == earlier.Bytes
+}
+
+// BackupGuest holds the settings needed to declare the instance of a backup in another fleet.
+type BackupGuest struct {
+	Name       string            `json:"name"`
+	Size       Size              `json:"size"`
+	NICs       []NIC             `json:"nics,omitempty"`
+	Properties map[string]string `json:"properties,omitempty"` // those of an image that shape hardware
+	Adopted    bool              `json:"adopted,omitempty"`
+	Root       *RootImage        `json:"root,omitempty"` // nil if unknown
+	// PCI is the part of Instance.PCI that concerns the NICs.
+	PCI map[string]string `json:"pci,omitempty"`
+	// SecurityGroups are those of its block, and Open says that it had none. Without either, they are unknown.
+	// RestoredIn is that of the instance or volume.
+	SecurityGroups []spec.Address `json:"security_groups,omitempty"`
+	Open           bool           `json:"open,omitempty"`
+	RestoredIn     string         `json:"restored_in,omitempty"`
+	// These are what its block asked for. Buses has Attached.Bus by the volumes' serial numbers.
+	SMBIOSUUID    string            `json:"smbios_uuid,omitempty"`
+	NoConfigDrive bool              `json:"no_config_drive,omitempty"`
+	Buses         map[string]string `json:"buses,omitempty"`
+	// Keys are those that novaplan had given the guest, or nil if they are unknown. It needs levelDefaults.
+	Keys *DeliveredKey `json:"keys,omitempty"`
+	// Shape is nil if it is unknown.
+	Shape *Shape `json:"shape,omitempty"`
+}
+
+// BackupNews lists the backups that a step has added, verified or deleted.
+type BackupNews struct {
+	Put     []Backup          `json:"put,omitempty"`
+	Checked map[string]string `json:"checked,omitempty"` // the damage by ID; "" for none
+	Drop    []string          `json:"drop,omitempty"`
+	// Unreadable has the error by ID.
+	Unreadable map[string]string `json:"unreadable,omitempty"`
+}
+
+const backupIDTime = "20060102T150405Z"
+
+// BackupID names a backup after its instance, its time and a token that is never used again.
+func BackupID(name string, at time.Time, token string) string {
+	return cmp.Or(slugOf(name), "guest") + "-" + at.UTC().Format(backupIDTime) + "-" + token
+}
+
+// Address returns the address by which commands and plans name the backup.
+func (b *Backup) Address() spec.Address {
+	return spec.NewAddress("backup", b.ID).In(b.Instance.Tenant())
+}
+
+// noteBackups records the news of a step.
+func (t *transition) noteBackups(news *BackupNews) {
+	if news == nil {
 		return
 	}
-	var all []*DiskSnapshot
-	for _, s := range t.Snapshots.All() {
-		if s.ScheduledFor == made.ScheduledFor && t.Rotates(s) {
-			all = append(all, s)
+	for _, b := range news.Put {
+		b.Store.Host = t.currentAddress(b.Store.Host)
+		if b.At.After(t.Time) { // A time in the future would put off the next backup, and displace later ones.
+			b.At = t.Time
 		}
-	}
-	backup := t.Desired.Index.Instances[made.Instance].Backup
-	slices.SortFunc(all, func(a, b *DiskSnapshot) int { // the newest first
-		return cmp.Or(b.At.Compare(a.At), strings.Compare(string(b.Address), string(a.Address)))
-	})
-	keep, sound := max(1, backup.Keep), 0
-	for i, s := range all {
-		if t.Level < levelIdentity || !slices.Contains(op.Steps, StepUnsoundPrefix+s.Disk.Path) {
-			if sound++; sound <= keep {
-				continue
-			}
+		if t.Level < levelRealSize {
+			b.dropReasons()
 		}
-		if i >= keep && t.HeirOf(t.Whole(), s.Address) == nil {
-			// A longer retention would let discarded snapshots pile up in the trash.
-			t.discardSnapshotAs(Uneventful, s.Address, min(snapshotRetention, backup.Interval))
+		if t.Level < levelDrift {
+			b.dropSums()
+			b.Guest.SecurityGroups, b.Guest.Open, b.Guest.RestoredIn = nil, false, ""
 		}
-	}
-}
-
-// HeirOf returns a volume of s that is yet to be filled from a snapshot, or nil.
-func (st State) HeirOf(s *spec.Spec, snapshot spec.Address) *spec.Volume {
-	for i := range s.Volumes {
-		if v := &s.Volumes[i]; v.Snapshot == snapshot && !st.Exists(v.Address) {
-			return v
+		if t.Level < levelDefaults {
+			b.Guest.Keys, b.Guest.Shape = nil, nil
 		}
-	}
-	return nil
-}
-
-// pinBackups exempts the backups of an instance from rotation until a command discards them. The instance has lost a
-// disk, and backups of the new disk must not replace those of the old one.
-func (t *transition) pinBackups(instance spec.Address) {
-	in, ok := t.Instances.Get(string(instance))
-	if !ok {
-		return
-	}
-	t.pinStoring(in.UUID)
-	for _, old := range t.BackupsOf(in.UUID) {
-		b := *old
-		b.Pinned = true
 		t.Backups = t.Backups.With(b.ID, &b)
 	}
-	var left []DiskSnapshot
-	for _, s := range t.Snapshots.All() {
-		if s.ScheduledFor == in.UUID && !s.Asked {
-			left = append(left, *s)
+	if len(news.Put) > 0 && (t.Level < levelDrift || slices.ContainsFunc(news.Put, t.mayHaveOldAddress)) {
+		t.followInstances()
+	}
+	for _, id := range slices.Sorted(maps.Keys(news.Checked)) {
+		if old, ok := t.Backups.Get(id); ok {
+			b := *old
+			b.Checked, b.Damage = t.Time, news.Checked[id]
+			b.Tried, b.Unreadable = time.Time{}, ""
+			t.Backups = t.Backups.With(id, &b)
 		}
 	}
-	for i := range left {
-		left[i].Asked = true
-		t.Snapshots = t.Snapshots.With(string(left[i].Address), &left[i])
+	for _, id := range slices.Sorted(maps.Keys(news.Unreadable)) {
+		if old, ok := t.Backups.Get(id); ok && t.Level >= levelDrift {
+			b := *old
+			b.Tried, b.Unreadable = t.Time, news.Unreadable[id]
+			t.Backups = t.Backups.With(id, &b)
+		}
 	}
+	for _, id := range news.Drop {
+		t.Backups = t.Backups.Without(id)
+	}
+}
+
+// mayHaveOldAddress reports whether followInstances could change a new backup, or an earlier one of its instance.
+func (t *transition) mayHaveOldAddress(b Backup) bool {
+	have, ok := t.BackupSubject(b.Instance)
+	earlier := t.index.backups.backupsWith(b.UUID)
+	return !ok || have.UUID != b.UUID ||
+		slices.ContainsFunc(earlier, func(other *Backup) bool { return other.Instance != b.Instance })
+}
+
+// followInstances gives backups the addresses that their instances or volumes have now.
+func (t *transition) followInstances() {
+	if t.Backups.Len() == 0 {
+		return
+	}
+	now := make(map[string]spec.Address, t.Instances.Len())
+	for _, in := range t.Instances.All() {
+		now[in.UUID] = in.Address
+	}
+	if t.Level >= levelDrift {
+		for _, s := range t.Shelved.All() {
+			now[s.Instance.UUID] = s.Instance.Address
+		}
+	}
+	for _, v := range t.Volumes.All() {
+		now[v.UUID] = v.Address
+	}
+	hasMoved := func(b *Backup) bool {
+		a := now[b.UUID]
+		return a != "" && a != b.Instance && a.Tenant() == b.Instance.Tenant()
+	}
+	for _, set := range t.indexedBackups().sets.All() {
+		if !slices.ContainsFunc(set.groups, func(g backupGroup) bool { return hasMoved(g.newest) }) {
+			continue
+		}
+		for _, old := range set.all {
+			if hasMoved(old) {
+				b := *old
+				b.Instance = now[b.UUID]
+				t.Backups = t.Backups.With(b.ID, &b)
+			}
+		}
+	}
+}
+
+// checkBackupJob keeps a discard apart from all other work with backups, which may be reading its files or adding to
+// them. A released operation works only with the backups of its guest.
+func (t *transition) checkBackupJob(op *Operation) *Refusal {
+	if op.Backup == nil {
+		return nil
+	}
+	for _, other := range t.Running() {
+		switch {
+		case other.Backup == nil, other.Kind != DiscardBackups && op.Kind != DiscardBackups:
+		case other.IsReleased():
+			if t.sharesBackups(other, op.Backup.IDs) {
+				return refuse(LimitReached, "%s waits for %s, which stores, uploads or prunes backups of %s",
+					op.ID, other.ID, other.BackedUp())
+			}
+		default:
+			return refuse(LimitReached, "%s waits until other work with backups is done", op.ID)
+		}
+	}
+	return nil
+}
+
+// PieceDigestPrefix begins a checksum that a host can compute by itself, from the SHA-256 of each piece of a file.
+const PieceDigestPrefix = "sha256-pieces:"
+
+// IsPlain reports whether the disk is stored as a qcow2 file that its host has written, and can open and check.
+func (d BackupDisk) IsPlain() bool { return strings.HasPrefix(d.Digest, PieceDigestPrefix) }
+
+// IsPlain reports whether the backup has plain files; see BackupDisk.IsPlain.
+func (b *Backup) IsPlain() bool { return slices.ContainsFunc(b.Disks, BackupDisk.IsPlain) }
+
+// NamedDisk is a disk of an instance with the name that it has in backups.
+type NamedDisk struct {
+	Name  string
+	Index int // in Instance.Disks
+	Disk
+}
+
+// BackedUpDisks returns the disks that hold the guest's data. They are called root, ephemeral, data1, data2 and so on,
+// or by the address of their volume.
+func (in *Instance) BackedUpDisks() (all []NamedDisk) {
+	data := 0
+	for i, d := range in.Disks {
+		switch {
+		case d.CDROM, d.Borrowed:
+		case d.IsVolume():
+			all = append(all, NamedDisk{string(d.Volume.Address.Local()), i, d})
+		case d.Role == DiskData:
+			data++
+			all = append(all, NamedDisk{DiskData + strconv.Itoa(data), i, d})
+		case d.Role == "root", d.Role == "ephemeral":
+			all = append(all, NamedDisk{d.Role, i, d})
+		}
+	}
+	return all
+}
+
+// UncopiedDevices names the guest's disks and folders of its host, which no snapshot or backup holds. It may return "".
+func (in *Instance) UncopiedDevices() string {
+	var names []string
+	for _, d := range in.Setup.OrNone().Devices {
+		if d.USB == "" {
+			names = append(names, d.String())
+		}
+	}
+	return strings.Join(names, " and ")
 }

@@ -98,3 +98,36 @@ func (st State) prunes(b *Backup) bool {
 	}
 	return b.Store.Folder == FolderStore(want.Backup.Folder, b.Instance.Tenant()).Folder
 }
+
+// BackupRules returns the backup block that applies to an address, or nil.
+func (d *Desired) BackupRules(a spec.Address) *spec.Backup {
+	if in := d.Index.BackupSubject(a); in != nil {
+		return in.Backup
+	}
+	return nil
+}
+
+// pinBackups exempts the backups of an instance from rotation until a command discards them. The instance has lost a
+// disk, and backups of the new disk must not replace those of the old one.
+func (t *transition) pinBackups(instance spec.Address) {
+	in, ok := t.Instances.Get(string(instance))
+	if !ok {
+		return
+	}
+	t.pinStoring(in.UUID)
+	for _, old := range t.BackupsOf(in.UUID) {
+		b := *old
+		b.Pinned = true
+		t.Backups = t.Backups.With(b.ID, &b)
+	}
+	var left []DiskSnapshot
+	for _, s := range t.Snapshots.All() {
+		if s.ScheduledFor == in.UUID && !s.Asked {
+			left = append(left, *s)
+		}
+	}
+	for i := range left {
+		left[i].Asked = true
+		t.Snapshots = t.Snapshots.With(string(left[i].Address), &left[i])
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // gaveWay begins the reason with which the record cancels a backup for urgent work on its guest.
@@ -89,4 +91,56 @@ func (st State) WhyBackupWaits(op *Operation) string {
 // host stack ask for.
 func (o *Operation) SharesFleetsTurns() bool {
 	return o.ReadsForBackup() && (o.IsScheduledCopy() || o.Owner() != "")
+}
+
+// BackupHost returns the host against whose limit of backups an operation counts, or "" if it reads for none.
+func (st State) BackupHost(op *Operation) spec.Address {
+	if !op.ReadsForBackup() {
+		return ""
+	}
+	if in, ok := st.Instances.Get(string(op.Instance)); ok {
+		return in.Host
+	}
+	return op.From
+}
+
+// StreamsToBucket reports whether an operation is a backup that reads its disks only as fast as a bucket takes them.
+// Such backups have turns of their own, on each host and in the fleet, so that a slow uplink holds up no others.
+func (st State) StreamsToBucket(op *Operation) bool {
+	return st.Level >= levelDrift && op.IsBackup() && op.Backup != nil && op.Backup.Store.Bucket != ""
+}
+
+// checkBackupLimit limits the backups that read disks on each host. As many again may be storing what they have read,
+// but no more, because their temporary files would fill the host.
+func (t *transition) checkBackupLimit(op *Operation) *Refusal {
+	host := t.BackupHost(op)
+	if host == "" {
+		return nil
+	}
+	limits := t.Whole().Backup.WithDefaults()
+	if op.IsBackup() && op.Backup.Store.InPool() && op.SharesFleetsTurns() && t.IsPoolWritingFull(limits) {
+		return refuse(LimitReached, "%d backups are being written into pools", limits.ParallelTotal)
+	}
+	running, storing, most := 0, 0, limits.ParallelPerHost
+	for _, other := range t.Running() {
+		if t.StreamsToBucket(other) != t.StreamsToBucket(op) {
+			continue
+		}
+		if other.IsStoring() && other.From == host {
+			storing++
+		}
+		if t.BackupHost(other) != host {
+			continue
+		}
+		if running++; most == 1 && (op.Owner() == "" || op.Owner() == other.Owner() || t.Level < levelDrift) {
+			return refuse(LimitReached, "%s is being copied, and %s does that one at a time", other.Subject(), host)
+		}
+	}
+	if running >= most {
+		return refuse(LimitReached, "%d backups are under way on %s, the most is %d", running, host, most)
+	}
+	if running+storing >= 2*most {
+		return refuse(LimitReached, "%s has yet to store %d backups that it has read", host, storing)
+	}
+	return nil
 }

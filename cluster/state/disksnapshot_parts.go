@@ -171,14 +171,6 @@ func (t *transition) discardTemporary(op *Operation) {
 	}
 }
 
-// recordVolumeRestore gives an unattached volume its restored file, and moves the old one to the trash.
-func (t *transition) recordVolumeRestore(op *Operation, v *Volume) {
-	old := &Instance{Address: v.Address, Host: op.To, Disks: []Disk{v.DiskFor(nil)}}
-	t.trashByPool(op, old, v.TrashRetention, func(Disk) bool { return true })
-	t.recordFilledFile(op)
-	t.noteRestoredVolume(op, v)
-}
-
 // countDisks returns how many disks a snapshot of a whole instance would have.
 func (st State) countDisks(instance spec.Address) int {
 	if in, ok := st.Instances.Get(string(instance)); ok {
@@ -190,4 +182,14 @@ func (st State) countDisks(instance spec.Address) int {
 		return 1 + len(want.Attach)
 	}
 	return 1
+}
+
+// HeirOf returns a volume of s that is yet to be filled from a snapshot, or nil.
+func (st State) HeirOf(s *spec.Spec, snapshot spec.Address) *spec.Volume {
+	for i := range s.Volumes {
+		if v := &s.Volumes[i]; v.Snapshot == snapshot && !st.Exists(v.Address) {
+			return v
+		}
+	}
+	return nil
 }

@@ -9,4 +9,7 @@
 // Begin with state.go for the data, command.go for the commands and apply.go for their dispatch. An operation passes
 // through approve.go, start.go and then finish.go or withdraw.go. The stored formats are in encoding.go (log entries),
 // revision.go (specs) and snapshot.go (the whole State). DESIGN.md explains levels, indexes and how to add a command.
+//
+// The files backup*.go and restore*.go are about the disks of guests; backup_operation.go says which operations back
+// them up and restore them. The files disksnapshot*.go have their snapshots.
 package state

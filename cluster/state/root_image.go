@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -177,64 +176,6 @@ func (st State) RootImageOf(in *Instance) *RootImage {
 	from := in.BuiltFrom()
 	from.Source = spec.WithoutLogins(from.Source)
 	return &RootImage{From: from, Properties: in.InheritedProperties(st.WantedImage(in.Image))}
-}
-
-// SourceOf returns the backup that a restore brings back, or its snapshot as one. It is nil if that is gone.
-func (st State) SourceOf(job *BackupJob) *Backup {
-	switch {
-	case job == nil:
-	case job.Snapshot != nil:
-		return job.Snapshot.AsBackup()
-	case len(job.IDs) > 0:
-		b, _ := st.Backups.Get(job.IDs[0])
-		return b
-	}
-	return nil
-}
-
-// Restored returns an instance with the image and the properties that it has after a restore. It doesn't modify in.
-func (st State) Restored(in *Instance, job *BackupJob) *Instance {
-	b := st.SourceOf(job)
-	if b == nil || in.Found != nil {
-		return in
-	}
-	replaced, _ := b.Replacements(in, job.Disk) // After an error, the restore fails.
-	at := slices.IndexFunc(replaced, func(r Replacement) bool { return r.To.Name == "root" })
-	if at < 0 {
-		return in
-	}
-	next, properties := new(*in), in.InheritedProperties(st.WantedImage(in.Image))
-	switch root := b.Guest.Root; {
-	case in.IsBlank(): // No edit rebuilds it.
-	case root == nil || root.From.Image == "" || replaced[at].From.Name != "root":
-		next.RootOrigin = RootUnknown
-	case root.From.Digest != "" && root.From.Digest == in.ImageDigest && in.RootOrigin != RootUnknown:
-	default:
-		next, properties = in.From(root.From), root.Properties
-		next.RootOrigin, next.Image = RootRestored, st.nameOfImage(next)
-		if st.hasImageOf(next) {
-			properties = st.WantedImage(next.Image).Properties
-		}
-	}
-	next.inherit(properties, nil)
-	names := BootDifferences(next.PropertiesWith(nil), b.Guest.Properties)
-	if len(names) > 0 && st.TellsBootProperties(job, in) {
-		properties = withValuesOf(properties, b.Guest.Properties, names)
-		next.RootOrigin = cmp.Or(next.RootOrigin, RootRestored)
-	}
-	next.inherit(properties, st.WantedImage(next.Image))
-	st.spareRoot(next)
-	return next
-}
-
-// TellsBootProperties reports whether the source of a restore says what its system boots with. A copy of one volume
-// doesn't. Before levelRealSize, a snapshot of a root disk lacked the properties of an image that had left the spec.
-func (st State) TellsBootProperties(job *BackupJob, in *Instance) bool {
-	if s := job.Snapshot; s != nil {
-		return s.AllDisks || s.Guest != nil || s.IsImage() && (in.Image == "" || st.WantedImage(in.Image) != nil)
-	}
-	b := st.SourceOf(job)
-	return b != nil && b.Instance.Kind() != "volume"
 }
 
 // hasImageOf reports whether the block of an instance's image still has the content that its root disk was built from.

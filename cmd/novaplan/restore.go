@@ -218,9 +218,8 @@ func (r *restoreCommand) isUnderWay() bool {
 		if op.Action == string(state.RestoreVolume) {
 			return op.Volume == string(r.at.Address)
 		}
-		kind := state.Kind(op.Kind)
-		return (kind == state.Restore || kind == state.RestoreElsewhere) &&
-			r.isSubject(wire.Instance{Address: op.Instance})
+		recorded := state.Operation{Kind: state.Kind(op.Kind)}
+		return recorded.IsRestore() && r.isSubject(wire.Instance{Address: op.Instance})
 	})
 }
 

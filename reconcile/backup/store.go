@@ -1,7 +1,8 @@
 // Package backup reads and writes the files of backups, in a folder of the controller, a pool of a host or a bucket.
 //
 // A backup is one zstd-compressed qcow2 file for each disk, and a [Manifest] that is written last and deleted first.
-// Files without a manifest are no backup. Begin at [Store].
+// Files without a manifest are no backup. Begin at [Store]. DESIGN.md shows where backups are planned, made, kept and
+// restored.
 package backup
 
 import (

@@ -9,11 +9,11 @@ import (
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
 	"github.com/novaplan/novaplan/reconcile/observe"
-	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/transfer"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -62,7 +62,7 @@ func (c *checker) checkRoomForCopy(ctx context.Context, in *spec.Instance) (prob
 	h = timed.Wrap(h, timed.Limits{Call: c.Timeout})
 	disks, into := planner.BackupCopy(c.Spec, in.Backup, have)
 	if in.Backup.HasPlace() {
-		disks = operation.DisksThatMustFit(c.State, have, disks, into, false)
+		disks = backup.DisksThatMustFit(c.State, have, disks, into, false)
 	}
 	pool, err := observe.PeekPool(ctx, h, disk.HostPool(into))
 	if err != nil {

@@ -10,9 +10,18 @@ import (
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/backup"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
+
+// backupSequences make backups and tend them.
+func backupSequences() []Sequence {
+	return []Sequence{
+		{state.SnapshotOrBackup, state.MakeBackup, !ontoReplica, backupSteps(), Rules{Binding: binds("backup")}},
+		{state.TendBackups, state.VerifyBackups, !ontoReplica, verifyBackupSteps(), Rules{SkipsFirmware: true}},
+		{state.TendBackups, state.DiscardBackups, !ontoReplica, discardBackupSteps(), discarding},
+		{state.TendBackups, state.ScanBackups, !ontoReplica, scanBackupSteps(), Rules{SkipsFirmware: true}},
+	}
+}
 
 // backupSteps copy all disks of an instance to a store.
 func backupSteps() []Step {
@@ -180,23 +189,4 @@ func cleanAfterBackup(ctx context.Context, r *Runner) error {
 		}
 	}
 	return ctx.Err()
-}
-
-// dropMarks removes the bitmaps that began with these backups. One that stays costs a little memory and nothing else.
-// A released operation leaves them to the next backup.
-func (r *Runner) dropMarks(ctx context.Context, ids []string) {
-	if len(ids) == 0 || r.op.IsReleased() {
-		return
-	}
-	var marks []string
-	for _, id := range ids {
-		marks = append(marks, hypervisor.MarkPrefix+id)
-	}
-	h, err := r.claimedHost(ctx, r.inst.Host)
-	if err == nil {
-		err = h.DropMarks(ctx, r.diskOwner(), marks)
-	}
-	if err != nil {
-		r.log.Warn("a bitmap that is no longer needed may be left", "error", err)
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // describeBackup returns the backup's metadata before anything is copied.
@@ -38,4 +39,30 @@ func (r *Runner) describeStanding(g *state.BackupGuest) {
 		g.SecurityGroups = want.SecurityGroups
 		g.Open = len(want.SecurityGroups) == 0 && (subject.Security == nil || !subject.Security.Closed)
 	}
+}
+
+// describeSubject notes in b whether a guest runs on the disks, and what it takes to declare their owner again.
+func (r *Runner) describeSubject(ctx context.Context, b *state.Backup) (err error) {
+	if r.op.Instance != "" {
+		d, err := r.requireDomain(ctx)
+		if err != nil {
+			return err
+		}
+		b.Running = d.Power != hypervisor.PowerOff
+	}
+	if v := r.op.Volume; v == nil {
+		b.Guest, err = r.describeGuest(ctx)
+	} else if v.Image != nil {
+		b.Guest.Properties = v.Image.Properties
+	}
+	return err
+}
+
+// diskOwner names the subject of a backup to its host: the guest, or a volume that no guest has.
+func (r *Runner) diskOwner() hypervisor.Owner {
+	owner := hypervisor.OfDomain(r.inst.UUID)
+	if v := r.op.Volume; v != nil && r.op.Instance == "" && v.UUID == owner.UUID {
+		owner.Lone = &hypervisor.Content{Path: v.Path, Format: v.Format}
+	}
+	return owner
 }

@@ -1,22 +1,14 @@
 package operation
 
 import (
-	"slices"
+	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
-
-// noParent returns the result of findParent for a backup that begins a chain, and notes the reason in b.
-func (r *Runner) noParent(b *state.Backup, why state.FullReason) (*state.Backup, error) {
-	for n := range b.Disks {
-		b.Disks[n].WhyFull = why
-	}
-	return nil, nil
-}
 
 // diskCopy asks for the n-th disk of a backup, or for its changes since parent. The caller sets To.
 func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
@@ -37,11 +29,12 @@ func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
 		if incremental && !mutant.DropBackupParent {
 			b.AddTo(n, parent)
 		} else if parent != nil {
-			d.WhyFull = r.explainFull(b, parent, *d)
+			d.WhyFull = backup.ExplainFull(r.desired.Index, r.inst, b, parent, *d)
 		}
 		if d.Compared {
+			why := backup.ExplainFull(r.desired.Index, r.inst, b, parent, *d)
 			r.report(planner.Progress{Step: state.StepNote, Message: "read all of " + d.Name +
-				" again, and stored only its changes: " + r.explainFull(b, parent, *d).Describe()})
+				" again, and stored only its changes: " + why.Describe()})
 		}
 	}
 	if why := b.WhyFull(); why != "" {
@@ -49,36 +42,21 @@ func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
 	}
 }
 
-// explainFull returns what the record knows of why no bitmap had the changes of a disk since parent.
-func (r *Runner) explainFull(b, parent *state.Backup, d state.BackupDisk) state.FullReason {
-	var now state.Disk
-	if at := slices.IndexFunc(r.inst.Disks, func(one state.Disk) bool { return one.Path == d.Path }); at >= 0 {
-		now = r.inst.Disks[at]
+// dropMarks removes the bitmaps that began with these backups. One that stays costs a little memory and nothing else.
+// A released operation leaves them to the next backup.
+func (r *Runner) dropMarks(ctx context.Context, ids []string) {
+	if len(ids) == 0 || r.op.IsReleased() {
+		return
 	}
-	samePath := slices.ContainsFunc(parent.Disks, func(was state.BackupDisk) bool { return was.Path == d.Path })
-	sameSize := func(was state.BackupDisk) bool { return was.Path == d.Path && was.Bytes == d.Bytes }
-	sameName := slices.ContainsFunc(parent.Disks, func(was state.BackupDisk) bool { return was.Name == d.Name })
-	// A host that is no longer in the spec may only have been renamed.
-	moved := parent.MadeOn != r.inst.Host && r.desired.Index.Hosts[parent.MadeOn] != nil
-	switch raw := now.Format == disk.FileFormat; {
-	case !samePath && !sameName:
-		return state.FullNewDisk
-	case samePath && !slices.ContainsFunc(parent.Disks, sameSize):
-		return state.FullResized
-	case now.Volume.ReadOnly:
-		return state.FullReadOnly
-	case raw && !b.Running:
-		return state.FullOff
-	case moved && (raw || !r.inst.PoolOf(now).Shared):
-		return state.FullMoved
-	case !samePath:
-		return state.FullReplaced
-	case !raw:
-		return state.FullNoBitmap
-	case !parent.Running:
-		return state.FullStarted
-	case parent.MadeOn == "":
-		return state.FullUnmarked
+	var marks []string
+	for _, id := range ids {
+		marks = append(marks, hypervisor.MarkPrefix+id)
 	}
-	return state.FullForgotten
+	h, err := r.claimedHost(ctx, r.inst.Host)
+	if err == nil {
+		err = h.DropMarks(ctx, r.diskOwner(), marks)
+	}
+	if err != nil {
+		r.log.Warn("a bitmap that is no longer needed may be left", "error", err)
+	}
 }

@@ -44,3 +44,11 @@ func (r *Runner) findParent(ctx context.Context, next *state.Backup) (*state.Bac
 	}
 	return all[0], nil
 }
+
+// noParent returns the result of findParent for a backup that begins a chain, and notes the reason in b.
+func (r *Runner) noParent(b *state.Backup, why state.FullReason) (*state.Backup, error) {
+	for n := range b.Disks {
+		b.Disks[n].WhyFull = why
+	}
+	return nil, nil
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -23,7 +24,7 @@ func (r *Runner) releaseGuest(ctx context.Context, b *state.Backup) error {
 			return err
 		}
 	}
-	r.dropMarks(ctx, r.staleMarks(b))
+	r.dropMarks(ctx, backup.StaleMarks(r.env.Record.State(), b))
 	r.saveFirmwareAtEnd(ctx)
 	// An abort may have ended ctx. A commit that it interrupted would pass for a lost leadership.
 	if err := r.commitStep(context.WithoutCancel(ctx), state.StepReadPrefix+b.ID); err != nil {
@@ -35,25 +36,6 @@ func (r *Runner) releaseGuest(ctx context.Context, b *state.Backup) error {
 	}
 	r.op.Instance, r.op.From, r.op.Backup = "", now.From, now.Backup
 	return nil
-}
-
-// staleMarks returns the backups whose bitmaps nothing will need. That of b's parent stays until the next backup,
-// because b may yet fail.
-func (r *Runner) staleMarks(b *state.Backup) (ids []string) {
-	st := r.env.Record.State()
-	add := func(id string) {
-		if id != "" && id != b.Parent {
-			ids = append(ids, id)
-		}
-	}
-	if all := st.BackupsOf(b.UUID); len(all) > 0 {
-		add(all[0].ID)
-		add(all[0].Parent)
-	}
-	for _, op := range st.UnstoredBackups(b.UUID) {
-		add(op.Backup.Released.ID)
-	}
-	return ids
 }
 
 // jobOwner returns the UUID for which EndCopy ends the operation's block jobs. The jobs of a released guest belong to

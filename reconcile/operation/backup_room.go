@@ -3,10 +3,9 @@ package operation
 import (
 	"context"
 	"fmt"
-	"slices"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -45,27 +44,10 @@ func (r *Runner) whileRoomLasts(
 	return hostwork.WhileRoomLasts(ctx, h, c, work)
 }
 
-// DisksThatMustFit returns those of the disks for whose full copies a pool needs room before a backup into it begins.
-// Nobody knows how much data Ceph and logical volumes hold, or how much has changed. So those copies are tried, unless
-// guests live in the pool: it isn't watched while the controller is down.
-func DisksThatMustFit(
-	st state.State, in *state.Instance, disks []state.Disk, into state.Pool, incremental bool,
-) []state.Disk {
-	for _, other := range st.Instances.All() {
-		for _, d := range other.BackedUpDisks() {
-			if (into.Shared || other.Host == in.Host) && other.PoolOf(d.Disk).Dir() == into.Dir() {
-				return disks
-			}
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(disks), func(d state.Disk) bool {
-		return incremental || !in.PoolOf(d).Traits().Files
-	})
-}
-
-// checkRoomInPool fails if the store's pool lacks room for the DisksThatMustFit.
+// checkRoomInPool fails if the store's pool lacks room for the backup.DisksThatMustFit.
 func (r *Runner) checkRoomInPool(ctx context.Context, incremental bool) error {
-	disks := DisksThatMustFit(r.env.Record.State(), r.inst, r.backedUpDisks(), r.op.Backup.Store.Pool, incremental)
+	st, into := r.env.Record.State(), r.op.Backup.Store.Pool
+	disks := backup.DisksThatMustFit(st, r.inst, r.backedUpDisks(), into, incremental)
 	if len(disks) == 0 {
 		return nil
 	}

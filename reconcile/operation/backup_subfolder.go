@@ -2,7 +2,6 @@ package operation
 
 import (
 	"context"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/backup"
@@ -22,7 +21,7 @@ func (r *Runner) prepareStore(ctx context.Context) error {
 // enterSubfolder chooses and commits the subfolder of a new backup, and opens it. A chain never spans folders, and a
 // new chain in a pool goes into its guest's own. It returns the parent that b keeps, or nil.
 func (r *Runner) enterSubfolder(ctx context.Context, b, parent *state.Backup) (backup.Store, *state.Backup, error) {
-	if b.Store.InPool() && parent != nil && parent.Store.Dir == "" && r.isAlwaysFull() {
+	if b.Store.InPool() && parent != nil && parent.Store.Dir == "" && backup.IsAlwaysFull(r.env.Record.State(), b.UUID) {
 		parent, _ = r.noParent(b, state.FullPlace)
 	}
 	if parent != nil {
@@ -37,12 +36,4 @@ func (r *Runner) enterSubfolder(ctx context.Context, b, parent *state.Backup) (b
 	}
 	store, err := r.openStore(ctx, b.Store, true)
 	return store, parent, err
-}
-
-// isAlwaysFull reports whether the subject's last few backups are full ones, as are those of a raw disk whose guest is
-// off. Its chains never grow long enough to end, so it would stay at the top of its pool for ever.
-func (r *Runner) isAlwaysFull() bool {
-	const few = 3
-	all := r.env.Record.State().BackupsOf(r.journal().Subject().UUID)
-	return len(all) >= few && !slices.ContainsFunc(all[:few], func(b *state.Backup) bool { return b.Parent != "" })
 }

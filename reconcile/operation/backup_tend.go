@@ -14,7 +14,6 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/backup/tend"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -83,7 +82,7 @@ func verifyInTurn(ctx context.Context, r *Runner) error {
 	if ctx.Err() != nil || errors.Is(err, ErrLost) {
 		return err
 	}
-	if err != nil && !isAnyOf(err, errSuperseded, ErrAborted) {
+	if err != nil && !isAnyOf(err, backup.ErrSuperseded, ErrAborted) {
 		r.warn("older backups weren't verified: " + err.Error())
 	} else if !slices.ContainsFunc(due, r.isUnsound) {
 		return nil
@@ -163,6 +162,8 @@ func (t tending) MarkPruning(ctx context.Context, id string) error {
 	return nil
 }
 
+func (t tending) CommitStep(ctx context.Context, step string) error { return t.r.commitStep(ctx, step) }
+
 func (t tending) CommitBackups(ctx context.Context, news *state.BackupNews) error {
 	return t.r.commit(ctx, state.Command{
 		Step: &state.Step{Operation: t.r.op.ID, Epoch: t.r.op.Epoch, Step: "backups", Backups: news},
@@ -192,33 +193,4 @@ func (t tending) Meter(activity string, total int64) io.Writer {
 
 func (tending) IsInterruption(err error) bool {
 	return isUnanswered(err) || isAnyOf(err, ErrAborted, ErrLost)
-}
-
-// noteUnsoundSnapshots commits which earlier scheduled snapshots of the instance can't be seen whole, so that their
-// rotation keeps others instead.
-func noteUnsoundSnapshots(ctx context.Context, r *Runner) error {
-	if r.op.Snapshot == nil || r.op.Snapshot.ScheduledFor == "" {
-		return nil
-	}
-	st := r.env.Record.State()
-	for _, s := range st.Snapshots.All() {
-		if s.ScheduledFor != r.inst.UUID || !st.Rotates(s) {
-			continue
-		}
-		at := disk.At(s.Host, s.Pool, s.Disk.Path)
-		if s.Pool.Shared {
-			at.Host = r.inst.Host
-		}
-		v, err := r.readFile(ctx, at)
-		if err == nil && s.FileBytes != 0 && v.FileBytes != s.FileBytes {
-			err = errors.New("its file has another length")
-		}
-		if err != nil && ctx.Err() == nil {
-			r.warn(fmt.Sprintf("%s doesn't count: %s", s.Address, err))
-			if err := r.commitOnce(ctx, state.StepUnsoundPrefix+s.Disk.Path); err != nil {
-				return err
-			}
-		}
-	}
-	return ctx.Err()
 }

@@ -82,7 +82,7 @@ type Env struct {
 	Vacate func(context.Context, spec.Address) (left []string, err error)
 
 	baselines baselineCache
-	uploads   uploadLine
+	uploads   backup.UploadLine
 	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 	equal     sync.Map // set of comparison values that found no difference
 	overdue   sync.Map // by overdueKey, the error of noteOverdue

@@ -237,6 +237,3 @@ func (f backupFile) blame(err error) error {
 	}
 	return err
 }
-
-// CommitStep implements tend.Record.
-func (t tending) CommitStep(ctx context.Context, step string) error { return t.r.commitStep(ctx, step) }

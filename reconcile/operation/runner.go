@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/firmware"
 	"github.com/novaplan/novaplan/reconcile/hostwork"
@@ -66,7 +67,7 @@ type Runner struct {
 
 	leftReplica *state.ReplicaCopy // see handOverReplica
 
-	place          *uploadPlace // of a released backup, while it has its turn
+	place          *backup.UploadPlace // of a released backup, while it has its turn
 	firmwareCopies firmware.Copies
 	sourceAnswers  bool // the fenced source has answered in this run
 }

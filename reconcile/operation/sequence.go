@@ -2,6 +2,7 @@ package operation
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -17,12 +18,13 @@ type Sequence struct {
 	Rules
 }
 
+// ontoReplica names the third column in the lists of sequences.
+const ontoReplica = true
+
 // Steps returns every sequence there is. Documentation and tests read it.
 func Steps() []Sequence {
-	const ontoReplica = true
-	return []Sequence{
+	return slices.Concat([]Sequence{
 		{state.Create, "", !ontoReplica, createSteps(), creation},
-		{state.Create, state.Restore, !ontoReplica, createFromBackupSteps(), creation},
 		{state.Terminate, "", !ontoReplica, terminateSteps(), termination},
 		{state.Migrate, state.Live, !ontoReplica, liveSteps(), liveMigration},
 		{state.Migrate, state.Cold, !ontoReplica, coldSteps(), migration},
@@ -30,7 +32,6 @@ func Steps() []Sequence {
 		{state.Migrate, state.Cold, ontoReplica, coldOntoReplicaSteps(), migration},
 		{state.Migrate, state.Evacuate, !ontoReplica, evacuateSteps(), migration},
 		{state.Migrate, state.RebuildElsewhere, !ontoReplica, rebuildElsewhereSteps(), migration},
-		{state.Migrate, state.RestoreElsewhere, !ontoReplica, restoreElsewhereSteps(), migration},
 		{state.Create, state.Undelete, !ontoReplica, undeleteSteps(), creation},
 		{state.Shelve, "", !ontoReplica, shelveSteps(), shelving},
 		{state.CopyShelvedImages, "", !ontoReplica, copyShelvedImagesSteps(), imageCopy},
@@ -49,11 +50,6 @@ func Steps() []Sequence {
 		{state.SnapshotOrBackup, "", !ontoReplica, snapshotSteps(), Rules{}},
 		{state.SnapshotOrBackup, state.OfDisks, !ontoReplica, snapshotDisksSteps(), Rules{CommitsUndo: true}},
 		{state.RebuildOrRestore, "", !ontoReplica, rebuildSteps(), exchange},
-		{state.SnapshotOrBackup, state.MakeBackup, !ontoReplica, backupSteps(), Rules{Binding: binds("backup")}},
-		{state.RebuildOrRestore, state.Restore, !ontoReplica, restoreBackupSteps(), exchange},
-		{state.TendBackups, state.VerifyBackups, !ontoReplica, verifyBackupSteps(), Rules{SkipsFirmware: true}},
-		{state.TendBackups, state.DiscardBackups, !ontoReplica, discardBackupSteps(), discarding},
-		{state.TendBackups, state.ScanBackups, !ontoReplica, scanBackupSteps(), Rules{SkipsFirmware: true}},
 		{state.Rescue, "", !ontoReplica, rescueSteps(), exchange},
 		{state.Unrescue, "", !ontoReplica, unrescueSteps(), exchange},
 		{state.Pause, "", !ontoReplica, pauseSteps(), powerChange("pause")},
@@ -63,8 +59,6 @@ func Steps() []Sequence {
 		{state.CreateVolume, state.Undelete, !ontoReplica, undeleteVolumeSteps(), Rules{}},
 		{state.CreateVolume, state.FromImage, !ontoReplica, importVolumeSteps(), Rules{}},
 		{state.CreateVolume, state.FromSnapshot, !ontoReplica, fillVolumeSteps(), Rules{}},
-		{state.CreateVolume, state.Restore, !ontoReplica, fillVolumeSteps(), Rules{}},
-		{state.RestoreVolume, "", !ontoReplica, restoreVolumeSteps(), Rules{}},
 		{state.DeleteVolume, "", !ontoReplica, deleteVolumeSteps(), Rules{}},
 		{state.GrowVolume, "", !ontoReplica, growVolumeSteps(), Rules{Binding: binds("grow")}},
 		{state.Attach, "", !ontoReplica, attachSteps(), attachment},
@@ -83,7 +77,7 @@ func Steps() []Sequence {
 		{state.Forget, "", !ontoReplica, forgetSteps(), forgetting},
 		{state.Adopt, "", !ontoReplica, adoptSteps(), Rules{Binding: binds("stamp")}},
 		{state.Adopt, state.Again, !ontoReplica, adoptAgainSteps(), Rules{Binding: binds("stamp")}},
-	}
+	}, backupSequences(), restoreSequences())
 }
 
 // sequences is set by init, because steps ask for the rules of their own sequence.

@@ -289,3 +289,32 @@ func (r *Runner) sendSnapshot(
 	v := hypervisor.Volume{Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes}
 	return r.cacheFile(ctx, h, transfer.AsImage(source, transfer.File{At: at, Volume: v}, s.Digest), at.Name, s.Address)
 }
+
+// noteUnsoundSnapshots commits which earlier scheduled snapshots of the instance can't be seen whole, so that their
+// rotation keeps others instead.
+func noteUnsoundSnapshots(ctx context.Context, r *Runner) error {
+	if r.op.Snapshot == nil || r.op.Snapshot.ScheduledFor == "" {
+		return nil
+	}
+	st := r.env.Record.State()
+	for _, s := range st.Snapshots.All() {
+		if s.ScheduledFor != r.inst.UUID || !st.Rotates(s) {
+			continue
+		}
+		at := disk.At(s.Host, s.Pool, s.Disk.Path)
+		if s.Pool.Shared {
+			at.Host = r.inst.Host
+		}
+		v, err := r.readFile(ctx, at)
+		if err == nil && s.FileBytes != 0 && v.FileBytes != s.FileBytes {
+			err = errors.New("its file has another length")
+		}
+		if err != nil && ctx.Err() == nil {
+			r.warn(fmt.Sprintf("%s doesn't count: %s", s.Address, err))
+			if err := r.commitOnce(ctx, state.StepUnsoundPrefix+s.Disk.Path); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -30,6 +31,9 @@ func TestGeneratedSteps(t *testing.T) {
 		name := strings.TrimSpace(string(seq.Kind) + " " + string(seq.Action))
 		if seq.OntoReplica {
 			name += " onto a replica"
+		}
+		if op := (state.Operation{Action: seq.Action, Kind: seq.Kind}); op.IsBackup() || op.IsRestore() {
+			name = fmt.Sprintf("%s (stored as %s)", op.Variant().Name, name)
 		}
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", name, strings.TrimSpace(strings.Join(order, ", ")+".\n"+own))
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Finish plans the commands for snapshots and volumes, and refuses commands that match no suitable instance.
+// Finish plans the commands that tend snapshots and backups or undelete volumes, and refuses commands that match no
+// suitable instance.
 func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	snapshot.DiscardOnRequest(given, out)
 	snapshot.RefuseSharedNames(given, out)

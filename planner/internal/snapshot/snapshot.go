@@ -72,7 +72,7 @@ func IsWanted(given *input.Given, s *state.DiskSnapshot) bool {
 	return isKept(given, s) || given.State.HeirOf(given.Spec, s.Address) != nil
 }
 
-// isKept reports whether a snapshot has a block, needs none, or is being read. Requested snapshots and backups outlive
+// isKept reports whether a snapshot has a block, needs none, or is being read. Requested and scheduled ones outlive
 // their instance and its block.
 func isKept(given *input.Given, s *state.DiskSnapshot) bool {
 	return s.Asked || s.ScheduledFor != "" ||

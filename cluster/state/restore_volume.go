@@ -2,25 +2,6 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// A volume is backed up like an instance that has only this disk: Backup.Instance and Backup.UUID are the volume's. The
-// operation has Operation.Volume, and gets its Instance as one of the kind OfDisks does.
-
-// AsInstance returns an instance without a domain that stands for the volume.
-func (v *Volume) AsInstance() *Instance {
-	return &Instance{
-		Address: v.Address, Name: v.Serial, UUID: v.UUID, Host: v.Host, Pool: v.Pool, CreatedAt: v.CreatedAt,
-		Disks: []Disk{v.DiskFor(nil)}, RestoredIn: v.RestoredIn,
-	}
-}
-
-// BackupSubject returns the instance at an address, or the volume there as one.
-func (st State) BackupSubject(a spec.Address) (*Instance, bool) {
-	if v, ok := st.Volumes.Get(string(a)); ok && !v.Making {
-		return v.AsInstance(), true
-	}
-	return st.Instances.Get(string(a))
-}
-
 // hasOwnSource reports whether the snapshot or backup that is to fill a volume belongs to the volume's stack.
 func (st State) hasOwnSource(op *Operation) bool {
 	if s := op.SourceSnapshot(); s != nil {
@@ -58,4 +39,12 @@ func (trash *Trash) AsSnapshot(v *Volume) *DiskSnapshot {
 		Volume:  v.Address, UUID: v.UUID, At: trash.At, Temporary: true,
 		Host: trash.Host, Pool: trash.Pool, Disk: d, Parts: []SnapshotPart{{Of: of, Pool: trash.Pool, Disk: d}},
 	}
+}
+
+// recordVolumeRestore gives an unattached volume its restored file, and moves the old one to the trash.
+func (t *transition) recordVolumeRestore(op *Operation, v *Volume) {
+	old := &Instance{Address: v.Address, Host: op.To, Disks: []Disk{v.DiskFor(nil)}}
+	t.trashByPool(op, old, v.TrashRetention, func(Disk) bool { return true })
+	t.recordFilledFile(op)
+	t.noteRestoredVolume(op, v)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
-// createFromBackupSteps build an instance of a lost fleet on the disks of its backup. Its volumes were filled before.
+// reviveSteps build an instance of a lost fleet on the disks of its backup. Its volumes were filled before.
 // The domain is defined only once the disks are complete, so nothing can boot it blank. It needs no image.
-func createFromBackupSteps() []Step {
+func reviveSteps() []Step {
 	return append([]Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},

@@ -1,18 +1,32 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// restoreBackupSteps replace disks of an instance by those of a backup or a snapshot. As in a rebuild, the new files
+// restoreSequences restore a guest on its host or on another, a volume, and the guests and volumes of a lost fleet.
+func restoreSequences() []Sequence {
+	return []Sequence{
+		{state.RebuildOrRestore, state.Restore, !ontoReplica, restoreSteps(), exchange},
+		{state.Migrate, state.RestoreElsewhere, !ontoReplica, restoreElsewhereSteps(), migration},
+		{state.RestoreVolume, "", !ontoReplica, restoreVolumeSteps(), Rules{}},
+		{state.Create, state.Restore, !ontoReplica, reviveSteps(), creation},
+		{state.CreateVolume, state.Restore, !ontoReplica, fillVolumeSteps(), Rules{}},
+	}
+}
+
+// restoreSteps replace disks of an instance by those of a backup or a snapshot. As in a rebuild, the new files
 // are made while the guest still runs, and the old ones stay intact.
-func restoreBackupSteps() []Step {
+func restoreSteps() []Step {
 	return []Step{
 		checkExchangeStep(),
 		{Name: "disks", Does: "Upload the files of the backup and of its parents, check them, and merge " +
@@ -25,7 +39,7 @@ func restoreBackupSteps() []Step {
 		committedCutStep(),
 		giveTPMStep(),
 		{Name: "define", Does: "Define the domain with the new disks.", Is: isDefined,
-			Do: defineFromBackup, Undo: defineAsBefore, Committed: true},
+			Do: defineRestored, Undo: defineAsBefore, Committed: true},
 		giveFirmwareStep(),
 		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestartedOnReplacements,
 			Do: startGuest},
@@ -130,4 +144,30 @@ func (r *Runner) restoredFiles(inst *state.Instance) (renames []hypervisor.DiskR
 		}
 	}
 	return renames
+}
+
+// defineRestored defines a guest on the disks of a backup. If that is of another instance, the NICs go to
+// the addresses under which its system has their settings.
+func defineRestored(ctx context.Context, r *Runner) error {
+	if b := r.env.Record.State().SourceOf(r.op.Backup); b != nil && b.UUID != r.inst.UUID && r.op.Backup.Disk == "" {
+		if err := r.keepPCI(ctx, r.knownPCI(r.inst).WithNICsAt(formerPCI(b.Guest, r.inst))); err != nil {
+			return err
+		}
+	}
+	return defineDomain(ctx, r)
+}
+
+// formerPCI returns the addresses of the NICs in a backup. A NIC of inst that has a new MAC stands for the one with its
+// name.
+func formerPCI(g state.BackupGuest, inst *state.Instance) hypervisor.PCIAddresses {
+	former := maps.Clone(g.PCI)
+	key := func(n state.NIC) string { return hypervisor.NICKey + cmp.Or(strings.ToLower(n.MAC), n.Name) }
+	for _, was := range g.NICs {
+		at := slices.IndexFunc(inst.NICs, func(n state.NIC) bool { return n.Name == was.Name })
+		if address := g.PCI[key(was)]; address != "" && at >= 0 && g.PCI[key(inst.NICs[at])] == "" &&
+			!slices.ContainsFunc(inst.NICs, func(n state.NIC) bool { return key(n) == key(was) }) {
+			former[key(inst.NICs[at])] = address
+		}
+	}
+	return former
 }

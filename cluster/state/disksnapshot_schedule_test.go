@@ -71,9 +71,9 @@ func (m *machine) snapshots() (names []string) {
 	return names
 }
 
-// TestBackupsRotate: the oldest backup is removed only once a newer one is complete, and never if a snapshot block has
+// TestScheduledSnapshotsRotate: the oldest backup is removed only once a newer one is complete, and never if a snapshot block has
 // adopted it.
-func TestBackupsRotate(t *testing.T) {
+func TestScheduledSnapshotsRotate(t *testing.T) {
 	m, s := machineWithBackups(t, 2)
 	m.runDailyBackup("a", web0)
 	m.runDailyBackup("other", web1)
@@ -130,8 +130,8 @@ func TestRotationKeepsTheSourceOfAVolume(t *testing.T) {
 	}
 }
 
-// TestBackupsOutlast: later backups don't rotate out those of a terminated instance or of a disk lost with its host.
-func TestBackupsOutlast(t *testing.T) {
+// TestScheduledSnapshotsOutlast: later backups don't rotate out those of a terminated instance or of a disk lost with its host.
+func TestScheduledSnapshotsOutlast(t *testing.T) {
 	for name, lose := range map[string]func(m *machine, s *spec.Spec){
 		"terminated, and made again": func(m *machine, _ *spec.Spec) {
 			m.take(nil, actionOp("end", Terminate, web0))
@@ -165,8 +165,8 @@ func TestBackupsOutlast(t *testing.T) {
 	}
 }
 
-// TestBackupsOneAtATime: a host runs one backup at a time, to leave disk bandwidth for its guests.
-func TestBackupsOneAtATime(t *testing.T) {
+// TestScheduledSnapshotsOneAtATime: a host runs one backup at a time, to leave disk bandwidth for its guests.
+func TestScheduledSnapshotsOneAtATime(t *testing.T) {
 	m, _ := machineWithBackups(t, 2)
 	m.take(nil, m.backUp("a", web0), m.backUp("b", web1))
 	m.must(start("a"))

@@ -2,6 +2,8 @@ package operation
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -9,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// fillVolumeSteps give a new or an unattached volume a file with the content of a snapshot's disk. As in an
-// import, each attempt has its own file.
+// fillVolumeSteps give a new or an unattached volume a file with the content of a disk of a snapshot or backup. As in
+// an import, each attempt has its own file.
 func fillVolumeSteps() []Step {
 	return []Step{
 		{Name: "fill", Does: "Copy the disk of a snapshot or backup into a new file of the volume's size.",
@@ -52,4 +54,27 @@ func fillFromSnapshotOrBackup(ctx context.Context, r *Runner) error {
 	}
 	one := state.Replacement{From: from, To: state.NamedDisk{Disk: v.DiskFor(nil)}}
 	return r.restoreDisk(ctx, chain, one, at)
+}
+
+// volumeSource returns the disk that is to fill a volume, and the chain of its backup or snapshot.
+func (r *Runner) volumeSource() ([]*state.Backup, state.BackupDisk, error) {
+	chain, err := r.restoredChain()
+	if err != nil {
+		return nil, state.BackupDisk{}, err
+	}
+	if s := r.op.SourceSnapshot(); s != nil {
+		p, err := s.Part(r.op.Backup.Disk)
+		if s.Disk.Path == "" {
+			err = fmt.Errorf("%s is gone", s.Address)
+		}
+		if err != nil {
+			err = fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		return chain, p.Of, err
+	}
+	at := slices.IndexFunc(chain[0].Disks, func(d state.BackupDisk) bool { return d.Name == r.op.Backup.Disk })
+	if at < 0 {
+		return nil, state.BackupDisk{}, fmt.Errorf("%w: %s has no disk %s", ErrInvalid, chain[0].ID, r.op.Backup.Disk)
+	}
+	return chain, chain[0].Disks[at], nil
 }

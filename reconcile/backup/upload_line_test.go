@@ -1,4 +1,4 @@
-package operation
+package backup
 
 import (
 	"fmt"
@@ -20,26 +20,26 @@ func TestUploadLine(t *testing.T) {
 		"a tenant gets half":           {"x/a x/b x/c y/d", "TTwT"},
 		"tenants leave the host stack": {"x/a x/b y/c z/d /e", "TTTwT"},
 	} {
-		var line uploadLine
-		var places []*uploadPlace
+		var line UploadLine
+		var places []*UploadPlace
 		for n, word := range strings.Fields(c.script) {
 			if word[0] == '-' {
-				line.leave(places[word[1]-'0'], 4)
+				line.Leave(places[word[1]-'0'], 4)
 				continue
 			}
 			tenant, guest, _ := strings.Cut(word, "/")
-			places = append(places, &uploadPlace{
-				operation: fmt.Sprintf("%d-1", n), guest: guest[:1], tenant: tenant, answer: make(chan error, 1),
-				asked: strings.Contains(guest, "!"), uploads: !strings.Contains(guest, "."),
+			places = append(places, &UploadPlace{
+				Operation: fmt.Sprintf("%d-1", n), Guest: guest[:1], Tenant: tenant, Answer: make(chan error, 1),
+				Asked: strings.Contains(guest, "!"), Uploads: !strings.Contains(guest, "."),
 			})
-			line.join(places[len(places)-1], 4)
+			line.Join(places[len(places)-1], 4)
 		}
 		got := ""
 		for _, p := range places {
 			switch {
-			case len(p.answer) == 0:
+			case len(p.Answer) == 0:
 				got += "w"
-			case <-p.answer == nil:
+			case <-p.Answer == nil:
 				got += "T"
 			default:
 				got += "S"
