@@ -71,8 +71,8 @@ func (m *machine) snapshots() (names []string) {
 	return names
 }
 
-// TestScheduledSnapshotsRotate: the oldest backup is removed only once a newer one is complete, and never if a snapshot block has
-// adopted it.
+// TestScheduledSnapshotsRotate: the oldest is removed only once a newer one is complete, and never if a snapshot block
+// has adopted it.
 func TestScheduledSnapshotsRotate(t *testing.T) {
 	m, s := machineWithBackups(t, 2)
 	m.runDailyBackup("a", web0)
@@ -130,7 +130,8 @@ func TestRotationKeepsTheSourceOfAVolume(t *testing.T) {
 	}
 }
 
-// TestScheduledSnapshotsOutlast: later backups don't rotate out those of a terminated instance or of a disk lost with its host.
+// TestScheduledSnapshotsOutlast: later ones don't rotate out those of a terminated instance or of a disk lost with its
+// host.
 func TestScheduledSnapshotsOutlast(t *testing.T) {
 	for name, lose := range map[string]func(m *machine, s *spec.Spec){
 		"terminated, and made again": func(m *machine, _ *spec.Spec) {
@@ -165,7 +166,7 @@ func TestScheduledSnapshotsOutlast(t *testing.T) {
 	}
 }
 
-// TestScheduledSnapshotsOneAtATime: a host runs one backup at a time, to leave disk bandwidth for its guests.
+// TestScheduledSnapshotsOneAtATime: a host takes one at a time, to leave disk bandwidth for its guests.
 func TestScheduledSnapshotsOneAtATime(t *testing.T) {
 	m, _ := machineWithBackups(t, 2)
 	m.take(nil, m.backUp("a", web0), m.backUp("b", web1))

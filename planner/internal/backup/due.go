@@ -136,8 +136,8 @@ func warnLeftOut(given *input.Given, out *draft.Draft, due []*dueCopy) {
 	}
 }
 
-// dueForInstances returns the backups that are due, in spec order. It leaves those to a later plan that only other work on
-// their instance keeps from being made.
+// dueForInstances returns the backups that are due, in spec order. It leaves those to a later plan that only other work
+// on their instance keeps from being made.
 func dueForInstances(
 	given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft, tt *timetable, kept []*fleet.Instance,
 ) []*dueCopy {

@@ -131,7 +131,7 @@ func warnProblems(given *input.Given, out *draft.Draft) {
 	instances := map[string][]spec.Address{}
 	for _, p := range Problems(given.State, given.Spec, given.Observed) {
 		have, placed := given.State.Instances.Get(string(p.Instance))
-		if !given.Owns(p.Instance) || placed && have.Lacks(state.CanCopyDisks) != nil { // dueForInstances names obstacles.
+		if !given.Owns(p.Instance) || placed && have.Lacks(state.CanCopyDisks) != nil { // See dueForInstances.
 			continue
 		}
 		if instances[p.Why] == nil {

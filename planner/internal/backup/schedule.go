@@ -104,7 +104,7 @@ func NextBackup(st state.State, now time.Time) (next time.Time) {
 	return next
 }
 
-// lastBackups returns when the last backup of each instance was made, by UUID.
+// lastBackups returns when the last backup or scheduled snapshot of each instance was made, by UUID.
 func lastBackups(st state.State) map[string]time.Time {
 	last := map[string]time.Time{}
 	for _, s := range st.Snapshots.All() {

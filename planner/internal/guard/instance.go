@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -172,4 +173,13 @@ func ReportWrongPower(out *draft.Draft, inst *fleet.Instance, action, must strin
 	out.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
 		Summary: fmt.Sprintf("%s can't %s: it is %s", inst.Address(), action, is),
 		Detail:  append([]string{fmt.Sprintf("It must be %s for that.", must)}, AdviseStart(inst)...)})
+}
+
+// IsCopyable reports whether an instance's domain was observed on its host, so that its disk can be copied. That of
+// an instance which this plan freezes can't.
+func IsCopyable(hosts *fleet.Hosts, out *draft.Draft, in *state.Instance) bool {
+	h := hosts.Get(in.Host)
+	return h != nil && h.Reachable && in.Phase != state.Frozen &&
+		!slices.ContainsFunc(out.Freeze, func(f state.Freeze) bool { return f.Instance == in.Address }) &&
+		slices.ContainsFunc(h.Observed.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID })
 }

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
@@ -93,7 +94,8 @@ func takeDeclared(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, s *s
 			Summary: fmt.Sprintf("%s can't be made: %s is shelved", s.Address, s.Instance),
 			Detail:  []string{"It is made when the instance is back."}})
 		return
-	case recorded && !guard.IsCopyable(hosts, out, in), !recorded && !created && given.Index.Instances[s.Instance] != nil:
+	case recorded && !guard.IsCopyable(hosts, out, in),
+		!recorded && !created && given.Index.Instances[s.Instance] != nil:
 		return // The instance's problem is reported already.
 	case !recorded && !created:
 		m := plan.Message{Code: plan.CodeNoInstance, Address: s.Address, Source: s.Source,
@@ -218,4 +220,25 @@ func linkDependents(given *input.Given, out *draft.Draft) {
 			Summary: fmt.Sprintf("%s can't be built: there is no %s yet", j.Op.Instance, image),
 		})
 	}
+}
+
+// ScheduledAddress names a scheduled snapshot after its instance and the time.
+func ScheduledAddress(given *input.Given, in *spec.Instance, taken map[spec.Address]bool) spec.Address {
+	name := in.Name + "-backup-" + given.Now.UTC().Format("20060102T150405Z")
+	for n := 1; ; n++ {
+		address := spec.NewAddress("snapshot", name).In(in.Address.Tenant())
+		if n > 1 {
+			address = spec.NewAddress("snapshot", name+"-"+strconv.Itoa(n)).In(in.Address.Tenant())
+		}
+		if _, made := given.State.Snapshots.Get(string(address)); !made && !taken[address] &&
+			given.Index.Images[address] == nil {
+			return address
+		}
+	}
+}
+
+// ScheduledOperation returns the operation that takes a scheduled snapshot of the instance with a UUID.
+func ScheduledOperation(address spec.Address, uuid string, reason state.Reason) state.Operation {
+	s := &state.DiskSnapshot{Address: address, ScheduledFor: uuid}
+	return state.Operation{Action: state.SnapshotOrBackup, Snapshot: s, Reason: reason}
 }

@@ -127,3 +127,19 @@ func describeConsistency(still, running bool) string {
 	}
 	return "guest off"
 }
+
+func describeNextBackups(st state.State, now time.Time) (all []wire.NextBackup) {
+	storing := st.StoringBackups()
+	for turn := range planner.BackupTurns(st) {
+		op := st.Busy(turn.Address)
+		next := wire.NextBackup{
+			Of: string(turn.Address), Last: turn.Last, Due: turn.Due, Overdue: turn.IsOverdue(st, now),
+			Running: op != nil && st.BackupHost(op) != "" || storing[turn.Address],
+		}
+		if begins := turn.Next(now); begins.After(now) {
+			next.Begins = begins
+		}
+		all = append(all, next)
+	}
+	return all
+}

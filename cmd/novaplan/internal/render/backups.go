@@ -58,3 +58,38 @@ func describeDueTime(next wire.NextBackup) string {
 	}
 	return "is due at " + at
 }
+
+// BackupFlaws says why backups, which are the oldest first, can't be restored. It has one line for each cause, because
+// one damaged file spoils the rest of its chain.
+func BackupFlaws(all []wire.Backup) string {
+	var b strings.Builder
+	for _, same := range groupInOrder(all, func(one wire.Backup) string { return one.Flaw }) {
+		if same[0].Flaw == "" {
+			continue
+		}
+		subject := same[0].ID
+		if later := len(same) - 1; later > 0 {
+			subject += " and " + Count(later, "later backup")
+		}
+		fmt.Fprintf(&b, "\n%s can't be restored: %s\n", subject, Printable(same[0].Flaw))
+	}
+	return b.String()
+}
+
+// backupProblemSection lists the instances whose backups or restores won't work, with one line for each cause.
+func backupProblemSection(s *wire.Status) string {
+	return listProblems(s.BackupProblems, "\nThe backup block of %s won't work: %s.\n") +
+		listProblems(s.RestoreProblems, "\nA restore of %s may not be possible: %s.\n")
+}
+
+func listProblems(problems []wire.BackupProblem, format string) string {
+	var b strings.Builder
+	for _, same := range groupInOrder(problems, func(p wire.BackupProblem) string { return p.Why }) {
+		var instances []string
+		for _, p := range same {
+			instances = append(instances, p.Instance)
+		}
+		fmt.Fprintf(&b, format, phrase.List(instances, maxListedHosts), same[0].Why)
+	}
+	return b.String()
+}
