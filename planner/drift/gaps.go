@@ -49,7 +49,7 @@ func Gaps(st state.State, p *plan.Plan, tries AllTries) (all []Gap) {
 		all = append(all, gapOfUnplaced(&p.Unplaced[i]))
 	}
 	for i := range p.Warnings {
-		if p.Warnings[i].Unreached && p.Warnings[i].Code != plan.CodeRolling { // A roll is work under way.
+		if p.Warnings[i].Unreached {
 			all = append(all, gapOfMessage(Left, &p.Warnings[i]))
 		}
 	}

@@ -258,10 +258,11 @@ func (p *Plan) Incomplete() bool {
 func (p *Plan) Blocked() bool { return len(p.Errors) > 0 || len(p.Unplaced) > 0 }
 
 // LeftAsTheyAre returns the addresses that differ from the spec although the plan has neither a change nor an error
-// for them, such as guests that are frozen, missing or off. A fenced host stands for the guests that wait for it.
+// for them, such as guests that are frozen, missing or off. A fenced host stands for the guests that wait for it, and
+// "" for those on the hosts of a roll, which the plan hasn't looked at.
 func (p *Plan) LeftAsTheyAre() (addresses []string) {
 	for _, m := range p.Warnings {
-		if m.Unreached {
+		if m.Unreached || m.Code == "rolling" {
 			addresses = append(addresses, m.Address)
 		}
 	}

@@ -185,7 +185,7 @@ func warnRolling(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 			"and `novaplan roll -abort` ends it.", roll.By, phrase.Time(roll.Began))}
 	}
 	if len(serviced) > 0 {
-		out.WarnUnreached(m)
+		out.Warn(m)
 	}
 }
 
