@@ -134,7 +134,7 @@ func (k *Keeper) awaitNews(ctx context.Context, before state.State, wait time.Du
 func (k *Keeper) compare(ctx context.Context) bool {
 	own, isCurrent, isAlone := k.file.FleetBlocks(), k.Cluster.IsCurrent(), k.Cluster.IsAlone(ctx)
 	err := k.load(own)
-	if isCurrent {
+	if isCurrent && k.Cluster.State().CheckFloor() == nil {
 		if err == nil {
 			err = k.publishEdits(ctx, own, isAlone)
 		}

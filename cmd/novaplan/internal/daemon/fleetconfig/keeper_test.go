@@ -238,3 +238,22 @@ func TestRotationOfTheKeyIsNoEdit(t *testing.T) {
 		alpha.expect("", "was removed")
 	})
 }
+
+// An attempt that the floor refuses would let another member's blocks enter the record before the leader's.
+func TestNothingIsTriedBelowTheFloor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		_ = f.Close()
+		f.Memory = cluster.NewMemoryFrom(state.State{Level: state.Floor - 1}, time.Now)
+		m := f.start("a", "", f.key)
+		if synctest.Wait(); m.HasTried() {
+			t.Error("it has tried below the floor")
+		}
+		if err := f.propose(t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}}); err != nil {
+			t.Fatal(err)
+		}
+		if synctest.Wait(); !m.HasTried() {
+			t.Error("it hasn't tried after the level has risen")
+		}
+	})
+}
