@@ -187,7 +187,7 @@ func (g *Guest) AddToBackup(ctx context.Context, d *hypervisor.Domain, m *backup
 		version = cmp.Or(version, d.TPM.Version)
 	}
 	if version == "" && !d.TPM.IsZero() {
-		g.Warn("backups lack the state of its TPM until all servers are upgraded")
+		g.Warn("the backup lacks the state of its TPM, which its spec doesn't ask for")
 	} else if d.ForeignTPM {
 		g.Warn("the backup lacks the state of its TPM, which is its host's, encrypted, or kept in a place of its own")
 	}

@@ -161,8 +161,7 @@ func (p *Proposal) seal(ctx context.Context, purpose secrets.Purpose) error {
 	return err
 }
 
-// inlineLogins leaves logins in image URLs for servers that cannot seal them, so that specs from before sealed logins
-// keep working.
+// inlineLogins leaves logins in image URLs, for servers without a secrets key.
 func (p *Proposal) inlineLogins() {
 	p.unsealed = p.unsealed || p.Spec.HasLogins()
 	p.Spec.InlineLogins()

@@ -137,11 +137,8 @@ func (read Keyring) SealedBy(secrets []spec.Secret) ([]string, error) {
 	return ids, nil
 }
 
-// UnsealedPasswordsWarning is the warning for servers that cannot seal the passwords in metadata yet.
-const UnsealedPasswordsWarning = "metadata.admin_pass is recorded unsealed until all servers are upgraded and have " +
-	"a secrets_key"
-
-// UnsealedLoginsWarning is the warning for servers that cannot seal image logins yet.
-const UnsealedLoginsWarning = "logins in the URLs of images are recorded unsealed until all servers are upgraded " +
-	"and have a " +
-	"secrets_key"
+// These warnings are about servers without a key.
+const (
+	UnsealedPasswordsWarning = "metadata.admin_pass is recorded unsealed until the servers have a secrets_key"
+	UnsealedLoginsWarning    = "logins in the URLs of images are recorded unsealed until the servers have a secrets_key"
+)
