@@ -10,8 +10,8 @@ import (
 	"unicode"
 )
 
-// DefaultFullEvery is the length of a chain of backups if the block sets none, below feature level 13. From that level
-// on, it is the least length of such a chain, whose end follows from its age and its changes.
+// DefaultFullEvery is the least length of a chain of backups whose block sets none. The end of such a chain follows
+// from its age and its changes.
 const DefaultFullEvery = 7
 
 // Backup is the schedule of an instance's backups. With a Pool, a Folder or a Bucket they hold all its disks.

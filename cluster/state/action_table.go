@@ -58,7 +58,6 @@ var actionTable = []actionRow{
 	{Forget, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
 		{plain, "forget", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
-	// The adopt attribute raises the level of this one.
 	{Adopt, noRedefinition, !rolling, ignoresDisks, "being adopted", []variantRow{
 		{plain, "adopt", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(Again), "adopt again", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
@@ -141,7 +140,6 @@ var actionTable = []actionRow{
 		{plain, "readiness check", Floor, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
 		{kind(Lenient), "readiness check", Floor, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
 	}},
-	// levelOfFeatures raises the level of every operation that has a Backup.
 	{TendBackups, noRedefinition, !rolling, checksDisks, "", []variantRow{
 		{kind(VerifyBackups), "verify", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(DiscardBackups), "discard", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},

@@ -21,9 +21,9 @@ const (
 // Index, Term and the clock. Apply never fails, because DecodeCommand has already rejected any entry that this binary
 // does not understand.
 func Apply(st State, e Entry) (State, Result) {
-	before, last := st, st.Term
+	before := st
 	before.advance(e)
-	t := transition{State: before, entry: e, previousTerm: last}
+	t := transition{State: before, entry: e}
 	refused := t.applyCommand(e.Command)
 	if refused != nil {
 		return before.indexedLike(&st), Result{Index: e.Index, Refused: refused}
@@ -37,10 +37,9 @@ func Apply(st State, e Entry) (State, Result) {
 // transition is one command being carried out on a private copy of the State.
 type transition struct {
 	State
-	entry        Entry
-	previousTerm uint64      // term of the previous entry
-	batch        *indexBatch // set during Reindex
-	original     *Request    // set if the command repeats a request that already took effect
+	entry    Entry
+	batch    *indexBatch // set during Reindex
+	original *Request    // set if the command repeats a request that already took effect
 
 	previousSpec   *Desired                      // the previous spec, while a new revision replaces it
 	networkRenames map[spec.Address]spec.Address // new network addresses, by their old ones

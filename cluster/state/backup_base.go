@@ -42,7 +42,7 @@ func (b *Backup) AddTo(n int, parent *Backup) {
 	}
 }
 
-// HasMovedDisk reports whether a disk has a BasePath. A record below levelDrift can't keep such a backup.
+// HasMovedDisk reports whether a disk has a BasePath.
 func (b *Backup) HasMovedDisk() bool {
 	return slices.ContainsFunc(b.Disks, func(d BackupDisk) bool { return d.BasePath != "" })
 }

@@ -12,7 +12,7 @@ import (
 )
 
 var rewrite = flag.String("rewrite-golden", "",
-	"write this golden log anew, such as level2.log; only before its level is released")
+	"write this golden log anew, such as level15.log; only before its level is released")
 
 func TestCommandsSurviveEncoding(t *testing.T) {
 	want := Entry{

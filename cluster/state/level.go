@@ -118,7 +118,7 @@ func (st State) Raised() State {
 	if !st.isBelow(Level) {
 		return st
 	}
-	t := transition{State: st, entry: Entry{Index: st.Index, Term: st.Term, At: st.Time}, previousTerm: st.Term}
+	t := transition{State: st, entry: Entry{Index: st.Index, Term: st.Term, At: st.Time}}
 	t.setLevel(Level)
 	return t.indexedLike(&st)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// exerciseLifecycle starts at LevelMain, like an old record, and runs the commands that LevelLifecycle adds: successful
-// and failing operations on existing instances, volumes and images, with renames in between.
+// exerciseLifecycle runs the commands of level 4: successful and failing operations on existing instances, volumes and
+// images, with renames in between.
 func exerciseLifecycle(t *testing.T) *machine {
 	s := fleet(3, 5)
 	s.Images = []spec.Image{

@@ -172,7 +172,7 @@ func (g *Guest) addCurrentCopy(ctx context.Context, f *choice.Facts) (openErr er
 // addCopiesOfLost adds the record's copy to the facts about a guest of a dead host, and the guest's last backup if that
 // may be better. A guest that keeps its disks is refused a blank TPM.
 func (g *Guest) addCopiesOfLost(ctx context.Context, f *choice.Facts) error {
-	if !g.IsRecorded() {
+	if !g.MayHaveFirmware() {
 		return nil
 	}
 	st, current := g.State(), g.current()
@@ -374,7 +374,7 @@ func (g *Guest) writePart(ctx context.Context, part choice.Part, file string, s 
 
 // setPartAside keeps one part of s that would be lost, and says why. Where no copy can be made, it only warns.
 func (g *Guest) setPartAside(ctx context.Context, part choice.Part, file string, s choice.State, why string) error {
-	if !g.IsRecorded() {
+	if !g.MayHaveFirmware() {
 		g.Warn(why)
 		return nil
 	}
@@ -397,7 +397,7 @@ func (g *Guest) keepReplaced(ctx context.Context) error {
 	if choice.Choose(g.Copies.Facts).Standing != choice.Replaced {
 		return nil
 	}
-	if g.hasBegunWriting() || !g.IsRecorded() {
+	if g.hasBegunWriting() || !g.MayHaveFirmware() {
 		g.Copies.CannotUndo = g.kept(state.FirmwareReplaced, g.Op.ID) == nil
 		return nil
 	}

@@ -46,8 +46,8 @@ func mayHaveFirmware(st state.State, in *state.Instance) bool {
 	return in.Found != nil || len(in.Setup.OrNone().Patch) > 0 || !in.TPM().IsZero() || st.UsesUEFI(in)
 }
 
-// IsRecorded reports whether the guest may have anything to copy.
-func (g *Guest) IsRecorded() bool {
+// MayHaveFirmware reports whether the operation has a guest, and that may have UEFI variables or a TPM to copy.
+func (g *Guest) MayHaveFirmware() bool {
 	return g.Op.Instance != "" && g.Instance != nil && mayHaveFirmware(g.State(), g.Instance)
 }
 
@@ -96,7 +96,7 @@ func (g *Guest) warnUnlessPassing(ctx context.Context, what string, err error) e
 
 // readCurrent is Keeper.Read on the guest's host, if that has its domain.
 func (g *Guest) readCurrent(ctx context.Context) (*state.NoteFirmware, error) {
-	if !g.IsRecorded() {
+	if !g.MayHaveFirmware() {
 		return nil, nil
 	}
 	d, err := g.ReadDomain(ctx, g.Instance.Host, g.Instance.Generation)
@@ -158,7 +158,7 @@ func (g *Guest) SaveFinalAgain(ctx context.Context) error {
 
 // SaveForSnapshot adds the firmware state to the snapshot of a whole guest, whose first file has the name.
 func (g *Guest) SaveForSnapshot(ctx context.Context, name string) error {
-	if g.Op.Volume != nil || !g.IsRecorded() {
+	if g.Op.Volume != nil || !g.MayHaveFirmware() {
 		return nil
 	}
 	err := g.retryWhileBooting(ctx, g.Save)
@@ -183,7 +183,7 @@ func (g *Guest) retryWhileBooting(ctx context.Context, read func(context.Context
 // host has lost.
 func (g *Guest) AddToBackup(ctx context.Context, d *hypervisor.Domain, m *backup.Manifest) error {
 	version := g.Instance.TPM().Version
-	if g.IsRecorded() {
+	if g.MayHaveFirmware() {
 		version = cmp.Or(version, d.TPM.Version)
 	}
 	if version == "" && !d.TPM.IsZero() {
@@ -212,7 +212,7 @@ func (g *Guest) AddToBackup(ctx context.Context, d *hypervisor.Domain, m *backup
 // patched guest with the domain d. An image has no such state.
 func (g *Guest) ImageProperties(d *hypervisor.Domain) map[string]string {
 	properties := map[string]string{}
-	if g.Op.Kind == "" || !g.IsRecorded() {
+	if g.Op.Kind == "" || !g.MayHaveFirmware() {
 		return properties
 	}
 	if !d.TPM.IsZero() {
@@ -229,7 +229,7 @@ func (g *Guest) ImageProperties(d *hypervisor.Domain) map[string]string {
 
 // MarkDeadSource marks the dead host that the guest leaves; see Keeper.Salvage. A host that answers is read first.
 func (g *Guest) MarkDeadSource(ctx context.Context, answers bool) error {
-	if !g.Op.Kind.FromDead() || !g.IsRecorded() || g.kept(state.FirmwareLeft, g.Op.ID) != nil {
+	if !g.Op.Kind.FromDead() || !g.MayHaveFirmware() || g.kept(state.FirmwareLeft, g.Op.ID) != nil {
 		return nil
 	}
 	if answers {
@@ -253,7 +253,7 @@ func (g *Guest) MarkDeadSource(ctx context.Context, answers bool) error {
 // have written to the disks that it keeps.
 func (g *Guest) MarkUnreadDest(ctx context.Context) error {
 	keepsDisks := g.Op.Kind == state.Undelete || g.Op.Kind == state.Unshelve && g.IsCommitted(state.StepTaken)
-	if !keepsDisks || !g.IsCommitted("define") || !g.IsRecorded() || !g.current().HasContent() {
+	if !keepsDisks || !g.IsCommitted("define") || !g.MayHaveFirmware() || !g.current().HasContent() {
 		return nil
 	}
 	return g.note(ctx, &state.NoteFirmware{Put: g.newMark(g.Op.To, g.Op.ID+"-"+g.Op.To.Short())})
@@ -272,7 +272,7 @@ func (g *Guest) newMark(host spec.Address, name string) *state.Firmware {
 
 // SalvageAtDest keeps the state that the guest has left on a former host, before its return there overwrites that.
 func (g *Guest) SalvageAtDest(ctx context.Context) error {
-	if g.Op.Action != state.Migrate && !g.Op.Kind.Returns() || !g.IsRecorded() {
+	if g.Op.Action != state.Migrate && !g.Op.Kind.Returns() || !g.MayHaveFirmware() {
 		return nil
 	}
 	if len(g.State().FirmwareFrom(g.Instance.UUID, state.FirmwareLeft, g.Op.To)) > 0 {

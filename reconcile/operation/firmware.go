@@ -99,7 +99,7 @@ func saveFirmwareStep() Step {
 	return Step{
 		Name: "seal", Does: "Record a sealed copy of the guest's UEFI variables and TPM state.",
 		Is: func(ctx context.Context, r *Runner) (bool, error) {
-			if !r.firmware().IsRecorded() {
+			if !r.firmware().MayHaveFirmware() {
 				return true, nil
 			}
 			return isGone(ctx, r)

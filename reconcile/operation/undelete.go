@@ -92,7 +92,7 @@ func bootAgainSteps() []Step {
 // removeReturnedDomain undoes the definition. An undeleted guest may have run, and its disks go back to the trash with
 // what it has written, so its UEFI variables and TPM state are saved too.
 func removeReturnedDomain(ctx context.Context, r *Runner) error {
-	if r.op.Kind != state.Undelete || !r.firmware().IsRecorded() || !r.firmware().HasGivenAll() {
+	if r.op.Kind != state.Undelete || !r.firmware().MayHaveFirmware() || !r.firmware().HasGivenAll() {
 		return removeOwnDomain(ctx, r)
 	}
 	d, err := r.readDomain(ctx, r.inst.Host, r.inst.Generation)

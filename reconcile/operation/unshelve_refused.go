@@ -58,7 +58,7 @@ func (r *Runner) releaseDomain(
 			return err
 		}
 		// It goes on with what it may have written to its disks, here or elsewhere, so its firmware state must keep up.
-		if g := r.firmware(); d != nil && g.IsRecorded() && g.HasGivenAll() {
+		if g := r.firmware(); d != nil && g.MayHaveFirmware() && g.HasGivenAll() {
 			if err := g.SaveFinalAgain(ctx); err != nil {
 				return err
 			}

@@ -245,7 +245,7 @@ func (p *Plan) Empty() bool {
 
 // Incomplete reports whether a host that should be in service was left out, so that more may have to change.
 func (p *Plan) Incomplete() bool {
-	unseen := p.Summary.Unseen // An earlier server sends only this.
+	unseen := p.Summary.Unseen
 	for _, h := range p.LeftOut {
 		if h.Serviced {
 			unseen--

@@ -18,8 +18,7 @@ type Provenance struct {
 	Partial   bool      `json:"partial,omitempty" doc:"only some blocks were taken from the files; set by the server"`
 	Older     bool      `json:"older,omitempty" doc:"a later commit was in force"`
 	Rewritten bool      `json:"rewritten,omitempty" doc:"the branch had lost the commit that was last taken from it"`
-	// Variables needs level 13.
-	Variables string `json:"variables,omitempty" doc:"given from outside; a line for each: its name, a tab, its source"`
+	Variables string    `json:"variables,omitempty" doc:"given from outside; a line for each: its name, a tab, its source"`
 }
 
 // OrNone returns the provenance, which is empty if p is nil.

@@ -23,8 +23,7 @@ type Options struct {
 	// Asks are one-off actions that a spec can't express. If there are any, nothing else is planned.
 	Asks []Ask `json:"asks,omitempty"`
 
-	MakeRoom bool `json:"make_room,omitempty" doc:"other guests may move aside for a drain, an evacuation or a create"`
-	// NoCompare needs level 14.
+	MakeRoom  bool `json:"make_room,omitempty" doc:"other guests may move aside for a drain, an evacuation or a create"`
 	NoCompare bool `json:"no_compare,omitempty" doc:"guests move onto their replicas without comparing those with the disks first"`
 	// Fresh may also name blocks and modules.
 	Fresh []string `json:"fresh,omitempty" doc:"instances and volumes, or all, to make empty though they could come back from the trash"`
@@ -35,7 +34,6 @@ type Options struct {
 	Rebalance *RebalanceOptions `json:"rebalance,omitempty"`
 	Roll      *RollOptions      `json:"roll,omitempty"`
 
-	// These two need level 13.
 	RestoreAll *RestoreAll `json:"restore_all,omitempty" doc:"create what is missing from a lost fleet's backups; whoever approves this vouches that the originals are off"`
 	EmptyFor   string      `json:"empty_for,omitempty" doc:"the ID of the backup that a restore will put into the new guest or volume"`
 	Awaited    []string    `json:"awaited,omitempty" doc:"of a scan: the instances and volumes of a lost site, which are not created empty while a place of their backups is unread"`
@@ -97,7 +95,7 @@ type ApplyRequest struct {
 	By      string `json:"by,omitempty"`
 	Message string `json:"message,omitempty"`
 	Commit  string `json:"commit,omitempty"`
-	// Provenance says more about Commit. It needs level 12.
+	// Provenance says more about Commit.
 	Provenance *Provenance `json:"provenance,omitempty"`
 	// Request is the id that is recorded with everything this request causes, and acts as its Idempotency-Key. If it is
 	// empty, the server chooses one.
@@ -130,7 +128,7 @@ type SubmitRequest struct {
 	By      string `json:"by,omitempty"`
 	Message string `json:"message,omitempty"`
 	Commit  string `json:"commit,omitempty"`
-	// Provenance says more about Commit. It needs level 12.
+	// Provenance says more about Commit.
 	Provenance *Provenance `json:"provenance,omitempty"`
 }
 

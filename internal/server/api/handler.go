@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
-
 	"golang.org/x/time/rate"
 
 	"github.com/novaplan/novaplan/cluster/state"

@@ -1,9 +1,8 @@
 package distro
 
 import (
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
-
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // mendGroup returns the cure for a fault of a volume group.

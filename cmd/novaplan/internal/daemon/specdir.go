@@ -229,8 +229,8 @@ func (f *specFolder) reofferIfRekeyed() {
 	}
 }
 
-// reofferIfRaised offers the spec again after the record's level has risen, so that the record learns what it couldn't
-// keep before, such as the variables that the server has.
+// reofferIfRaised offers the spec again after the record's level has risen, because the record may have refused
+// it before, or left out what it couldn't keep.
 func (f *specFolder) reofferIfRaised() {
 	if s := f.Tracker.LastGood; s != nil && !f.Tracker.IsInvalid() && f.level != nil && f.level() > f.offeredLevel {
 		f.sendOffer(s)
