@@ -33,7 +33,7 @@ func TestDataOfReleasesOpens(t *testing.T) {
 				return nil
 			}
 			params.Condition = func(name string) (bool, error) {
-				lacking := map[string]string{"backups": "0488023", "image-content": "0488023 5b2f2de 7f1e0aa"}
+				lacking := map[string]string{"backups": "0488023", "image-content": "0488023 5b2f2de"}
 				return !strings.Contains(lacking[name], release), nil
 			}
 			testscript.Run(t, params)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 )
 
 // checkFloor refuses a request that would read or change a record below the floor.
@@ -40,7 +41,7 @@ func BelowFloorError(level uint32, members []wire.Member) *wire.Error {
 	}
 	if len(unknown) > 0 {
 		e.Detail = append(e.Detail, "Not heard from: "+strings.Join(unknown, ", ")+
-			". Upgrade and start them, or remove each for good with `novaplan operator raft delete NAME`.")
+			". Upgrade and start them, or remove one for good: "+advise.Command("operator raft delete %s", unknown[0]))
 	}
 	if len(e.Detail) == 0 {
 		e.Detail = []string{"`novaplan operator raft list` shows their versions. Once all are upgraded, try again."}
