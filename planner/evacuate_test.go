@@ -84,6 +84,26 @@ func TestEvacuatedWithItsNewSize(t *testing.T) {
 	w.checkConverged()
 }
 
+// While servers are upgraded, a guest that fits only with its new size waits, and doesn't hold up the others.
+func TestEvacuationDuringUpgrade(t *testing.T) {
+	for level, want := range map[uint32]int{state.Floor: 1, state.Level: 2} {
+		s := fleetSpec(2, inst("a", "big"), inst("b", "small"))
+		s.Instances[0].Host, s.Instances[1].Host = "host.h1", "host.h1"
+		w := newTestFleet(t, s)
+		w.converge(s)
+		w.st.Level = level
+		w.obs.Hosts["host.h2"].Inventory.Foreign = state.Usage{MemoryMiB: 8192}
+		s = edit(s, func(s *spec.Spec) {
+			s.Instances[0].Host, s.Instances[1].Host, s.Instances[0].Flavor = "", "", "flavor.two"
+		})
+		p := w.plan(w.fenceHost(s, "h1"), plan.Options{})
+		moves := slices.DeleteFunc(slices.Clone(p.Operations), func(op state.Operation) bool { return !op.Kind.FromDead() })
+		if err := w.st.CheckLevel(s, p.Operations); err != nil || len(moves) != want {
+			t.Errorf("level %d: %d guests are evacuated, want %d; %v", level, len(moves), want, err)
+		}
+	}
+}
+
 // TestWhatIsNotEvacuated covers the reasons for not evacuating an instance.
 func TestWhatIsNotEvacuated(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -19,6 +19,10 @@ func (st State) LeftVolumes(in *Instance, kind Kind) (left []Disk) {
 // because no host has what it had.
 func (op *Operation) resizesEvacuee() bool { return op.Action == Migrate && op.Flavor != "" }
 
+// MayResizeEvacuees reports whether the record takes such a move. If not, a plan must leave it out, because the refusal
+// would keep the host's other guests from being evacuated too.
+func (st State) MayResizeEvacuees() bool { return !st.isBelow(levelDefaults) }
+
 // sizeAfterMove returns the size that a guest has at the destination of its migration.
 func (op *Operation) sizeAfterMove(in *Instance) Size {
 	if op.resizesEvacuee() {

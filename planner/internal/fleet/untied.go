@@ -28,7 +28,7 @@ func Untied(have *state.Instance, want *spec.Instance) *state.Instance {
 func WithWantedCompute(given *input.Given, inst *Instance) *state.Instance {
 	have, want := inst.Have, inst.Want
 	if given.Index.Flavors[want.Flavor] == nil || want.Ignores("flavor") ||
-		want.Locked != "" || have.Found != nil || have.Kept != nil {
+		want.Locked != "" || have.Found != nil || have.Kept != nil || !given.State.MayResizeEvacuees() {
 		return nil
 	}
 	needs, err := given.NeedsOf(want, have)
