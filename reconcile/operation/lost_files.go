@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 // checkExchangeStep is checkDomainStep for an operation that needs no domain if it is a recovery.
@@ -66,7 +67,7 @@ func remakeLostFiles(ctx context.Context, r *Runner) error {
 func (r *Runner) mayHaveBlankDrive() bool {
 	for _, drive := range r.journal().Disks(hypervisor.DiskConfig) {
 		for _, op := range r.env.Record.State().Operations.All() {
-			if op.Phase != state.Done && slices.Contains(op.Steps, stepBlankingPrefix+drive.Path) {
+			if op.Phase != state.Done && (journal.Journal{Op: op}).IsCommitted(stepBlankingPrefix+drive.Path) {
 				return true
 			}
 		}

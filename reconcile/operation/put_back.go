@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -93,7 +94,7 @@ func (r *Runner) putImagesBack(ctx context.Context, inst *state.Instance) error 
 // QEMU wouldn't notice that such an image is incomplete.
 func mayBeHalfPutBack(st state.State, overlay disk.Ref) bool {
 	for _, op := range st.Operations.All() {
-		hasTried := op.Action == state.PutBack || slices.Contains(op.Steps, stepPuttingBack)
+		hasTried := op.Action == state.PutBack || journal.Journal{Op: op}.IsCommitted(stepPuttingBack)
 		if !hasTried || op.Phase == state.Done || op.Phase == state.Pending {
 			continue
 		}
