@@ -331,13 +331,16 @@ func (c *Controller) operationsToFollow(p *plan.Plan) []string {
 	return append(ids, open...)
 }
 
-// withoutOutdatedHosts omits the hosts whose pools were observed under an older revision. Such an observation lacks the
-// pools of the applied spec, and the record would lose them just when they are needed. Timestamps can't detect this:
-// an approval has the time of its proposal, and a brief observation inherits the pools of the previous one.
+// withoutOutdatedHosts omits the hosts that were taken from an earlier observation, and those whose pools were observed
+// under an older revision. These lack the pools of the applied spec, and the record would lose them just when they are
+// needed. Timestamps can't detect this: an approval has the time of its proposal, and a brief observation inherits the
+// pools of the previous one.
 func withoutOutdatedHosts(seen *observed.Fleet, st state.State) *observed.Fleet {
 	since := *seen
 	since.Hosts = maps.Clone(seen.Hosts)
 	head := st.Head("") // Only the host stack has pools.
-	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *observed.Host) bool { return h.Revision < head })
+	maps.DeleteFunc(since.Hosts, func(a spec.Address, h *observed.Host) bool {
+		return h.Revision < head || seen.Fresh != nil && !slices.Contains(seen.Fresh, a)
+	})
 	return &since
 }

@@ -71,6 +71,7 @@ type Controller struct {
 	halted bool
 
 	aborts       aborts
+	late         sync.Map // when each host was last left out of an observation, by its address
 	downloads    sync.Map // the address of each download's temporary copy, by its subject and disk
 	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 	settling     sync.Map // the IDs of the operations after which settleAutostart has yet to run

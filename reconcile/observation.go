@@ -35,8 +35,11 @@ const (
 
 const followUpAge = time.Minute
 
-// observeFor is Observe for a given purpose.
-func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.Spec) (*observed.Fleet, error) {
+// observeFor is Observe for a given purpose. If the caller needs only some hosts, the result may have others from an
+// earlier observation, or lack them; see observed.Fleet.Fresh.
+func (c *Controller) observeFor(
+	ctx context.Context, why purpose, desired *spec.Spec, needed ...spec.Address,
+) (*observed.Fleet, error) {
 	defer c.hosts.Hold()()
 	record := c.rec.State()
 	folders := c.checkBackupFolders(ctx, record, desired)
@@ -57,6 +60,11 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 	request.Disks, request.CPUs = observe.RecordedDisks(st), cpus
 	request.Copies = observe.RecordedCopies(st)
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
+	all := request.Hosts
+	var watched *observed.Fleet
+	if len(needed) > 0 && !renamed {
+		watched = c.narrowRequest(&request, needed)
+	}
 	seen, err := request.Observe(connections.WithProposedLogins(ctx, desired), time.Now().UTC())
 	if err != nil {
 		return nil, err
@@ -66,6 +74,9 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 		c.markers.NoteStrays(ctx, seen)
 	}
 	c.noteAnswers(seen)
+	if len(seen.Hosts) < len(all) {
+		return c.completeObservation(seen, watched, request.Hosts), nil
+	}
 	isHasty := false
 	for address, h := range seen.Hosts {
 		if last := request.Last; !h.Reachable && request.Impatient && last != nil && last.Hosts[address] != nil {
@@ -81,9 +92,13 @@ func (c *Controller) observeFor(ctx context.Context, why purpose, desired *spec.
 }
 
 // Glance is Observe for a status, which doesn't wait for a host that has just fallen silent. That host may only be
-// slow, so nothing may be decided from the result.
-func (c *Controller) Glance(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error) {
-	return c.observeFor(ctx, forGlance, desired)
+// slow, so nothing may be decided from the result. Only a controller that watches the hosts finds that out later, so
+// any other waits as for a plan. If hosts are named, the status needs only those.
+func (c *Controller) Glance(ctx context.Context, desired *spec.Spec, hosts ...spec.Address) (*observed.Fleet, error) {
+	if _, watches := c.DriftStatus(); !watches {
+		return c.observeFor(ctx, forPlan, desired, hosts...)
+	}
+	return c.observeFor(ctx, forGlance, desired, hosts...)
 }
 
 // noteAnswers notes which hosts have answered. One without our claim may have been reinstalled, and so have lost the

@@ -34,6 +34,31 @@ func (c *Controller) computePlan(
 	ctx context.Context, why purpose, desired *spec.Spec, opts plan.Options,
 ) (*plan.Plan, *observed.Fleet, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
+	guests := findNearGuests(c.rec.State(), desired, opts)
+	var needed []spec.Address
+	for _, in := range guests {
+		needed = append(needed, in.Host)
+	}
+	for tries := 0; len(needed) > 0 && tries < 2; tries++ { // The second try reads the destination of a move too.
+		p, seen, proposed, err := c.observeAndPlan(ctx, why, desired, opts, needed)
+		if err != nil || seen.Fresh == nil {
+			return p, seen, proposed, err
+		}
+		if unread := unreadHosts(p, seen); len(unread) > 0 {
+			needed = append(needed, unread...)
+		} else if c.isNearEnough(ctx, guests, &opts, p, seen) {
+			return p, seen, proposed, nil
+		} else {
+			break
+		}
+	}
+	return c.observeAndPlan(ctx, why, desired, opts, nil)
+}
+
+// observeAndPlan is one try of computePlan, which needs some hosts, or all if it names none.
+func (c *Controller) observeAndPlan(
+	ctx context.Context, why purpose, desired *spec.Spec, opts plan.Options, needed []spec.Address,
+) (*plan.Plan, *observed.Fleet, state.State, error) {
 	trusted := ifOfTenant(desired, opts.Tenant)
 	opts = c.withServers(ctx, c.withIgnoredDrift(opts))
 	opts, err := c.withLoads(ctx, opts)
@@ -41,7 +66,7 @@ func (c *Controller) computePlan(
 		return nil, nil, state.State{}, err
 	}
 	opts.Rehashed = c.rehashedForPlan(trusted)
-	observation := c.startObserving(ctx, why, trusted)
+	observation := c.startObserving(ctx, why, trusted, needed)
 	sizes := c.startSizeLookups(ctx, trusted, opts)
 	propose := c.proposeAhead(desired, opts)
 	seen, err := observation()
@@ -70,13 +95,16 @@ func (c *Controller) computePlan(
 	return plan, seen, proposed, nil
 }
 
-// FindGaps returns what is neither reached nor under way of the specs in force, judging by an observation.
-func (c *Controller) FindGaps(ctx context.Context, st state.State, seen *observed.Fleet) ([]drift.Gap, error) {
+// FindGaps returns what is neither reached nor under way of the specs in force, judging by an observation. If
+// instances are named, it leaves out the others.
+func (c *Controller) FindGaps(
+	ctx context.Context, st state.State, seen *observed.Fleet, about ...spec.Address,
+) ([]drift.Gap, error) {
 	if st.Desired == nil || st.Revision == 0 || st.Site.Holds() {
 		return nil, nil
 	}
 	opts := drift.RepairOptions(st.Settings)
-	opts.Leave = append(opts.Leave, plan.ReasonBackup)
+	opts.Leave, opts.About = append(opts.Leave, plan.ReasonBackup), about
 	plan := c.planWithVerdicts(ctx, st, seen, opts)
 	return drift.Gaps(st, plan, drift.TriesOf(st)), ctx.Err()
 }
@@ -118,7 +146,7 @@ func (c *Controller) planWithVerdicts(
 // startObserving is Observe in the background. The result waits for it, and passes a panic on to the
 // caller, where it ends one request and not the server.
 func (c *Controller) startObserving(
-	ctx context.Context, why purpose, desired *spec.Spec,
+	ctx context.Context, why purpose, desired *spec.Spec, needed []spec.Address,
 ) func() (*observed.Fleet, error) {
 	var (
 		observing sync.WaitGroup
@@ -132,7 +160,7 @@ func (c *Controller) startObserving(
 				panicked = fmt.Sprintf("%v\n%s", v, debug.Stack())
 			}
 		}()
-		seen, err = c.observeFor(ctx, why, desired)
+		seen, err = c.observeFor(ctx, why, desired, needed...)
 	})
 	return func() (*observed.Fleet, error) {
 		if observing.Wait(); panicked != nil {
@@ -176,7 +204,7 @@ func (c *Controller) withIgnoredDrift(opts plan.Options) plan.Options {
 	if opts.LeaveHalted && drift.PolicyOf(settings, drift.Redefined) != state.DriftMend { // It is a watcher's plan.
 		opts.Leave = append(opts.Leave, plan.ReasonFoundChanged)
 	}
-	if _, running := c.DriftStatus(); running && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
+	if _, opts.LeavesOthers = c.DriftStatus(); opts.LeavesOthers && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
 		opts.Leave = append(opts.Leave, plan.ReasonBackup)
 	}
 	return opts
@@ -188,7 +216,11 @@ func (c *Controller) Explain(
 	ctx context.Context, desired *spec.Spec, address spec.Address,
 ) (*planner.Explanation, error) {
 	desired = ifOfTenant(desired, address.Tenant())
-	seen, err := c.Observe(ctx, desired)
+	var home []spec.Address
+	if in, ok := c.rec.State().Instances.Get(string(address)); ok {
+		home = append(home, in.Host)
+	}
+	seen, err := c.observeFor(ctx, forPlan, desired, home...)
 	if err != nil {
 		return nil, err
 	}

@@ -90,9 +90,7 @@ func (x *completer) arguments(usage string, want completionKinds) cobra.Completi
 
 // offer returns the names with the prefix typed, except names that are given already.
 func (x *completer) offer(cmd *cobra.Command, dir string, want completionKinds, typed string, given []string) []string {
-	names := slices.DeleteFunc(namesIn(x.load(cmd, dir), want), func(name string) bool {
-		return slices.Contains(given, name) || strings.ContainsFunc(name, unicode.IsControl)
-	})
+	names := slices.DeleteFunc(x.load(cmd, dir).of(want), func(name string) bool { return slices.Contains(given, name) })
 	x.offered = matching(names, typed)
 	// Some shells pass on quotes as they are.
 	if words := splitBashLine(typed); len(x.offered) == 0 && len(words.all) == 1 {
@@ -115,42 +113,64 @@ func matching(names []string, typed string) (found []string) {
 	return found
 }
 
-// load evaluates a folder with the variables on the command line. For a folder with mistakes it returns the partial
-// spec.
-func (x *completer) load(cmd *cobra.Command, dir string) *spec.Spec {
+// load returns the names of a folder, with the variables on the command line. A folder with mistakes may have some.
+func (x *completer) load(cmd *cobra.Command, dir string) folderNames {
 	if chdir, _ := cmd.Flags().GetString("chdir"); chdir != "" && os.Chdir(chdir) != nil {
-		return &spec.Spec{}
+		return folderNames{}
 	}
 	loader := specdir.Loader{
 		Catalog: func(context.Context) (*spec.Spec, error) { return specdir.ReadKeptCatalog(dir).Spec, nil },
 	}
 	loader.Vars, _ = cmd.Flags().GetStringArray("var") // Not every command has these flags.
 	loader.VarFiles, _ = cmd.Flags().GetStringArray("var-file")
-	folder, _, err := loader.Evaluate(cmd.Context(), x.c, dir)
-	if err != nil || folder == nil || folder.Spec == nil {
-		return &spec.Spec{}
+	if known, ok := specdir.Recall[folderNames](&loader, x.c, dir); ok {
+		return known
 	}
-	return folder.Spec
+	folder, diags, err := loader.Evaluate(cmd.Context(), x.c, dir)
+	if err != nil || folder == nil || folder.Spec == nil {
+		return folderNames{}
+	}
+	names := namesIn(folder.Spec)
+	if !diags.HasErrors() && len(folder.Spec.Instances) >= rememberedInstances {
+		specdir.Remember(&loader, x.c, folder, names)
+	}
+	return names
 }
 
-func namesIn(s *spec.Spec, want completionKinds) (names []string) {
+// rememberedInstances is the size from which a folder takes long enough to keep its names in the cache.
+const rememberedInstances = 100
+
+// folderNames are the words of each kind, one in a line. That is read faster than lists.
+type folderNames struct{ Instances, Hosts, HostNames string }
+
+func (n folderNames) of(want completionKinds) (names []string) {
+	for i, lines := range []string{n.Instances, n.Hosts, n.HostNames} {
+		if want&(1<<i) != 0 && lines != "" {
+			names = append(names, strings.Split(lines, "\n")...)
+		}
+	}
+	return names
+}
+
+func namesIn(s *spec.Spec) folderNames {
+	var instances, hosts, hostNames []string
 	modules := map[spec.Address]bool{}
-	for i := 0; want&completeInstances != 0 && i < len(s.Instances); i++ {
+	for i := range s.Instances {
 		a := s.Instances[i].Address.Local()
-		names = append(names, string(a), s.Instances[i].Name)
+		instances = append(instances, string(a), s.Instances[i].Name)
 		for module := range a.Modules() {
 			if !modules[module] {
-				names, modules[module] = append(names, string(module)), true
+				instances, modules[module] = append(instances, string(module)), true
 			}
 		}
 	}
 	for i := range s.Hosts {
-		if want&completeHosts != 0 {
-			names = append(names, string(s.Hosts[i].Address))
-		}
-		if want&completeHostNames != 0 {
-			names = append(names, s.Hosts[i].Name)
-		}
+		hosts, hostNames = append(hosts, string(s.Hosts[i].Address)), append(hostNames, s.Hosts[i].Name)
 	}
-	return names
+	lines := func(names []string) string {
+		return strings.Join(slices.DeleteFunc(names, func(name string) bool {
+			return strings.ContainsFunc(name, unicode.IsControl)
+		}), "\n")
+	}
+	return folderNames{lines(instances), lines(hosts), lines(hostNames)}
 }

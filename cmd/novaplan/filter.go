@@ -86,6 +86,15 @@ func (f *guestFilter) takeArgs(c *cli.Context, cmd *cobra.Command, args []string
 	return dir, nil
 }
 
+// about returns the words to which a server may narrow its status, or nil if the filter needs all guests or hosts.
+func (f *guestFilter) about() []string {
+	if len(slices.Concat(f.Modules, f.Hosts, f.Zones)) > 0 ||
+		slices.ContainsFunc(f.Guests, func(word string) bool { return strings.HasPrefix(word, "!") }) {
+		return nil
+	}
+	return f.Guests
+}
+
 // isPath reports whether an argument names a folder or a file of a spec, and not a guest.
 func isPath(c *cli.Context, arg string) bool {
 	info, err := os.Stat(arg)

@@ -128,6 +128,9 @@ func (x *inventoryCommand) fetch(ctx context.Context, dir string) ([]inventory.G
 		return nil, err
 	}
 	defer session.Close()
+	if x.guest != "" && x.filter.IsZero() {
+		session.Client = session.About(x.guest)
+	}
 	s, err := session.Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err

@@ -125,6 +125,7 @@ func (x *sshCommand) find(ctx context.Context, fresh bool) (*login.Guest, error)
 	}
 	g := &login.Guest{InstanceDetail: *detail, OfServer: session.Remote}
 	if fresh {
+		session.Client = session.About(g.Address)
 		s, err := session.Status(ctx, wire.StatusRequest{})
 		if err != nil {
 			return nil, err

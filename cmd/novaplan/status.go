@@ -109,7 +109,8 @@ func (x *statusCommand) show(s *wire.Status, files names.Source) error {
 	} else if len(unmatched) > 0 {
 		x.c.Warnf("%s", describeUnmatched(unmatched))
 	}
-	total := len(s.Instances)
+	total := len(s.Instances) + s.Omitted
+	s.Omitted = 0
 	x.filter.Narrow(s)
 	err = showStatus(x.c, s, x.format)
 	if !x.filter.IsZero() && (x.format == "table" || x.format == "wide") {
@@ -142,7 +143,8 @@ func (x *statusCommand) fetch(ctx context.Context, dir string) (*wire.Status, er
 	}
 	defer p.Session.Close()
 	defer p.Session.ShowWait("look at the hosts")()
-	s, err := p.Session.WithBackups(x.neededBackups()).Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
+	s, err := p.Session.About(x.filter.about()...).WithBackups(x.neededBackups()).Status(ctx,
+		wire.StatusRequest{Spec: p.Request.Spec})
 	if err != nil || !x.withUsage && x.format != "wide" {
 		return s, err
 	}

@@ -11,6 +11,9 @@ import (
 type Fleet struct {
 	At    time.Time
 	Hosts map[spec.Address]*Host // the observed hosts, reachable or not
+	// Fresh is nil if all hosts were asked. Otherwise it lists those that were, and the others are missing from Hosts,
+	// or are as a server last saw them.
+	Fresh []spec.Address `json:",omitempty"`
 	// Written is the space in MiB that each disk of a recorded instance takes in a shared pool, by path.
 	Written map[string]int64
 	// Listed holds the paths of the shared pools whose files were listed. A disk in one of them that Written lacks is

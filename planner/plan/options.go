@@ -29,6 +29,11 @@ type Options struct {
 	Rehashed [][2]state.Fingerprint `json:"-"`
 	// Hold lists the instances and hosts about which nothing is decided.
 	Hold []spec.Address
+	// About, if set, holds every instance that it doesn't list, as Asks does.
+	About []spec.Address `json:"-"`
+	// LeavesOthers is set if a controller runs all the time. A plan for some guests then doesn't show the approved
+	// operations of others, and its command doesn't wait for them.
+	LeavesOthers bool `json:"-"`
 	// NoBackup lists the instances whose backup failed recently and is not to be retried yet.
 	NoBackup []spec.Address
 	// Asks lists one-off commands. If there are any, nothing else is decided.

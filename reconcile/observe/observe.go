@@ -73,6 +73,10 @@ type Observer struct {
 	// ShouldListShared reports whether to list the files of a shared pool. If it is nil, all shared pools are listed.
 	ShouldListShared func(path string) bool
 
+	// Needed, if set, lists the hosts that the caller needs. Another host is left out of the observation if it hasn't
+	// been read spareWait after them.
+	Needed []spec.Address
+
 	Parallel int // 0: DefaultParallel
 	// Background is set if nobody waits for the result. A slow host then gets its full time again.
 	Background bool
@@ -101,17 +105,7 @@ type PoolPeeker interface {
 func (ob Observer) Observe(ctx context.Context, now time.Time) (*observed.Fleet, error) {
 	ctx = hypervisor.Impatiently(ctx)
 	ob = ob.withDefaults()
-	visits := make([]*visit, len(ob.Hosts))
-	var taken atomic.Int64 // A channel would have the workers wait for the goroutine that fills it.
-	var wait sync.WaitGroup
-	for range min(ob.Parallel, len(ob.Hosts)) {
-		wait.Go(func() {
-			for i := int(taken.Add(1)) - 1; i < len(ob.Hosts); i = int(taken.Add(1)) - 1 {
-				visits[i] = ob.observeHost(ctx, ob.Hosts[i], now)
-			}
-		})
-	}
-	wait.Wait()
+	visits := ob.visitHosts(ctx, now)
 	ob.judgePools(visits)
 	o := &observed.Fleet{
 		At: now, Hosts: make(map[spec.Address]*observed.Host, len(ob.Hosts)),
@@ -132,6 +126,48 @@ func (ob Observer) Observe(ctx context.Context, now time.Time) (*observed.Fleet,
 	}
 	slices.Sort(o.Listed)
 	return o, nil
+}
+
+// spareWait is long enough for healthy hosts, whose claims and domains may still prevent a mistake.
+const spareWait = 2 * time.Second
+
+// visitHosts observes the hosts in parallel, and returns the visits in the order of the hosts.
+func (ob Observer) visitHosts(ctx context.Context, now time.Time) []*visit {
+	visits := make([]*visit, len(ob.Hosts))
+	visitAll := func(ctx context.Context, chosen []int) {
+		var taken atomic.Int64 // A channel would have the workers wait for the goroutine that fills it.
+		var wait sync.WaitGroup
+		for range min(ob.Parallel, len(chosen)) {
+			wait.Go(func() {
+				for n := int(taken.Add(1)) - 1; n < len(chosen) && ctx.Err() == nil; n = int(taken.Add(1)) - 1 {
+					if v := ob.observeHost(ctx, ob.Hosts[chosen[n]], now); ctx.Err() == nil {
+						visits[chosen[n]] = v
+					}
+				}
+			})
+		}
+		wait.Wait()
+	}
+	var needed, spare []int
+	for i, h := range ob.Hosts {
+		if len(ob.Needed) == 0 || slices.Contains(ob.Needed, h.Address) {
+			needed = append(needed, i)
+		} else {
+			spare = append(spare, i)
+		}
+	}
+	if len(spare) == 0 {
+		visitAll(ctx, needed)
+	} else {
+		spareCtx, giveUp := context.WithCancel(ctx)
+		defer giveUp()
+		var others sync.WaitGroup
+		others.Go(func() { visitAll(spareCtx, spare) })
+		visitAll(ctx, needed)
+		defer time.AfterFunc(spareWait, giveUp).Stop()
+		others.Wait()
+	}
+	return slices.DeleteFunc(visits, func(v *visit) bool { return v == nil })
 }
 
 func (ob Observer) withDefaults() Observer {

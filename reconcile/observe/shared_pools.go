@@ -132,7 +132,7 @@ func (s sharedView) list(ctx context.Context, sizes map[string]int64) error {
 // host that isn't part of this observation, its last figures count.
 func (ob Observer) sharedSizes(visits []*visit) map[string]int64 {
 	hosts := map[spec.Address]*observed.Host{}
-	if ob.Last != nil && ob.Background {
+	if ob.Last != nil && (ob.Background || len(ob.Needed) > 0) {
 		maps.Copy(hosts, ob.Last.Hosts)
 	}
 	for _, v := range visits {

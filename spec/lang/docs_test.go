@@ -110,6 +110,7 @@ func generated(t *testing.T, marker string) string {
 			"| nesting of `for` expressions | %d |\n"+
 			"| iterations of all `for` expressions and ranges in a folder | %d |\n"+
 			"| elements of one block's `count` or `for_each` | %d |\n"+
+			"| instances outside modules | %d |\n"+
 			"| length of a chain of references | %d |\n"+
 			"| characters in a local value, counting 64 per list or map element | %d |\n"+
 			"| modules, counting each element of a `count` or `for_each` | %d |\n"+
@@ -118,7 +119,7 @@ func generated(t *testing.T, marker string) string {
 			"| bytes in the files of modules, counted once for each use | %d |\n"+
 			"| elements of all blocks in modules | %d |\n"+
 			"| steps of all checks in a plan | %d |\n",
-			l.FileBytes, l.FolderBytes, l.Nesting, l.Operators, l.ForNesting, l.Iterations, l.Elements,
+			l.FileBytes, l.FolderBytes, l.Nesting, l.Operators, l.ForNesting, l.Iterations, l.Elements, l.Elements,
 			l.References, l.Value, l.Modules, spec.MaxModuleDepth, maxModuleFolders, l.FolderBytes, l.Elements,
 			expr.MaxCheckSteps)
 	}

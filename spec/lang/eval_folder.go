@@ -70,9 +70,7 @@ func (ev *evaluator) evalBlocks() {
 	for _, l := range ev.localList {
 		ev.evalLocal(l)
 	}
-	for _, b := range ev.kinds["instance"].list {
-		ev.expand(b)
-	}
+	ev.expandInstances()
 	for _, k := range allKinds() {
 		for _, b := range ev.kinds[k.name()].list {
 			if ev.cancelled() {

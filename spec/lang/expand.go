@@ -61,6 +61,24 @@ func (ev *evaluator) expand(b *block) bool {
 	return b.expanded
 }
 
+// expandInstances expands all instance blocks. If they have too many elements together, none is evaluated.
+func (ev *evaluator) expandInstances() {
+	blocks, total := ev.kinds["instance"].list, 0
+	for _, b := range blocks {
+		if ev.expand(b) {
+			total += b.size()
+		}
+		if total > ev.lim.Elements {
+			ev.errorOnce(b.def, "Limit exceeded", fmt.Sprintf(
+				"A folder is limited to %d instances, and with this block it has %d.", ev.lim.Elements, total))
+			for _, b := range blocks {
+				b.expanded, b.failed = false, true
+			}
+			return
+		}
+	}
+}
+
 func (ev *evaluator) repeatBlock(b *block) bool {
 	s := b.kind.schema()
 	b.repeat = b.repetition()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -369,6 +370,15 @@ func TestLimitsOfBytes(t *testing.T) {
 		if got := diagnosticsText(f, diags); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestMillionsOfInstancesAreNotEvaluated(t *testing.T) {
+	block := "instance %q {\n  count = 1000000\n  name = \"a${count.index}\"\n}\n"
+	f, diags := load(t, map[string]string{"a.np.hcl": fmt.Sprintf(block+block+block, "a", "b", "c")}, Options{})
+	got := diagnosticsText(f, diags)
+	if !strings.Contains(got, "limited to 1000000 instances") || len(f.Spec.Instances) > 0 {
+		t.Errorf("%d instances, and %s", len(f.Spec.Instances), got)
 	}
 }
 

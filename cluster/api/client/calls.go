@@ -25,7 +25,7 @@ func (c *Client) Identity(ctx context.Context) (wire.Identity, error) {
 // Plan computes a plan without changing anything.
 func (c *Client) Plan(ctx context.Context, req wire.PlanRequest) (*wire.Plan, error) {
 	out := new(wire.Plan)
-	return out, c.query(ctx, "/v1/plan", req, out)
+	return out, c.queryAcrossHandover(ctx, "/v1/plan", req, out)
 }
 
 // Status returns the status of the fleet. A Stale client ignores req and gets the status for the applied spec, because
@@ -64,7 +64,7 @@ func (c *Client) Cancel(ctx context.Context, req wire.CancelRequest) error {
 // Seal seals texts with the cluster's key.
 func (c *Client) Seal(ctx context.Context, texts []string) ([]wire.SealedText, error) {
 	var out wire.Sealed
-	if err := c.call(ctx, http.MethodPost, "/v1/seal", wire.SealRequest{Texts: texts}, &out); err != nil {
+	if err := c.queryAcrossHandover(ctx, "/v1/seal", wire.SealRequest{Texts: texts}, &out); err != nil {
 		return nil, err
 	}
 	if len(out.Secrets) != len(texts) {

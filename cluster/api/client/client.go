@@ -24,6 +24,7 @@ type Client struct {
 	stale     bool   // GETs aren't forwarded to the leader
 	stack     string // see ForStack
 	backups   string // see WithBackups
+	about     string // see About
 
 	waiting func(reason error) // see Remote.Waiting
 }
@@ -79,6 +80,24 @@ func (c *Client) callOnce(ctx context.Context, method, path string, in any, head
 	if err != nil {
 		return err
 	}
+	return decodeResponse(resp, path, out)
+}
+
+// queryAcrossHandover is query for a step of an apply, which goes on with the next leader.
+func (c *Client) queryAcrossHandover(ctx context.Context, path string, in, out any) error {
+	for isRepeat := false; ; isRepeat = true {
+		resp, err := c.postAcrossHandover(ctx, path, in, http.Header{"X-Idempotency-Key": nil})
+		if err == nil {
+			err = decodeResponse(resp, path, out)
+		}
+		if isRepeat || ctx.Err() != nil || !errors.As(err, new(*truncatedError)) {
+			return err
+		}
+	}
+}
+
+// decodeResponse decodes and closes the body of a successful response.
+func decodeResponse(resp *http.Response, path string, out any) error {
 	defer resp.Body.Close()
 	if err := json.NewDecoder(resp.Body).Decode(out); err != nil {
 		err = fmt.Errorf("answer to %s: %w", path, err)
@@ -115,30 +134,35 @@ func (c *Client) do(ctx context.Context, method, path string, in any, header htt
 // doWithBytes is do for a body that is encoded already.
 func (c *Client) doWithBytes(
 	ctx context.Context, method, path string, data []byte, header http.Header,
-) (_ *http.Response, err error) {
+) (*http.Response, error) {
+	resp, wasSent, err := c.tryMembers(ctx, method, path, data, header)
+	if err != nil && wasSent && mayChange(method, header) {
+		err = withUnknownOutcome(err)
+	}
+	return resp, err
+}
+
+// tryMembers sends a request to one member after the other. wasSent is set if one has got it and not answered.
+func (c *Client) tryMembers(
+	ctx context.Context, method, path string, data []byte, header http.Header,
+) (_ *http.Response, wasSent bool, _ error) {
 	var failed error
-	inDoubt := false
-	defer func() {
-		if err != nil && inDoubt {
-			err = withUnknownOutcome(err)
-		}
-	}()
 	for _, base := range c.endpoints.inOrder() {
 		resp, err := c.sendWithRetry(ctx, base, method, path, data, header)
-		inDoubt = inDoubt || mayHaveChanged(method, header, err)
+		wasSent = wasSent || errors.As(err, new(sentError))
 		switch {
 		case err == nil:
 			c.endpoints.promote(base)
-			return resp, nil
+			return resp, wasSent, nil
 		case ctx.Err() != nil:
 			c.endpoints.demote(base)
-			return nil, err
+			return nil, wasSent, err
 		case !shouldFailOver(err):
-			return nil, err
+			return nil, wasSent, err
 		}
 		failed = errors.Join(failed, c.withAddress(base, err))
 	}
-	return nil, preferAPIError(failed)
+	return nil, wasSent, preferAPIError(failed)
 }
 
 // send sends a request to one address and returns the response, whatever its status.
@@ -166,6 +190,9 @@ func (c *Client) send(
 	}
 	if c.backups != "" {
 		req.Header.Set(wire.BackupsHeader, c.backups)
+	}
+	if c.about != "" {
+		req.Header.Set(wire.AboutHeader, c.about)
 	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)

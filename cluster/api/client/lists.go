@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
@@ -74,6 +75,19 @@ func (c *Client) WithBackups(f wire.BackupFilter) *Client {
 	}
 	s := *c
 	s.backups = f.String()
+	return &s
+}
+
+// About returns a client whose Status and Overview need only the guests that some words stand for, and their hosts.
+// They may get more. It shares its connections with c.
+func (c *Client) About(words ...string) *Client {
+	s, escaped := *c, make([]string, len(words))
+	for i, word := range words {
+		escaped[i] = url.QueryEscape(word)
+	}
+	if s.about = strings.Join(escaped, ","); len(s.about) > wire.MaxAboutHeader {
+		s.about = ""
+	}
 	return &s
 }
 

@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -51,23 +53,43 @@ func (c *Client) sendWithRetry(
 const (
 	handoverPause = 250 * time.Millisecond
 	handoverTries = 6
+	// lostLeaders is how many leaders may be lost while they work on one request.
+	lostLeaders = 3
 )
 
-// postAcrossHandover repeats a request that has an idempotency key while the members refuse it for lack of a leader.
-// Members that know no leader wait for one before they answer, so only quick refusals are repeated more than once.
+// postAcrossHandover repeats a request that is safe to repeat while the members refuse it for lack of a leader, and
+// when its answer is lost. Members that know no leader wait for one before they answer, so only quick refusals are
+// repeated more than once, unless each is of a leader that had the request.
 func (c *Client) postAcrossHandover(
 	ctx context.Context, path string, in any, header http.Header,
 ) (*http.Response, error) {
+	data, err := json.Marshal(in)
+	if err != nil {
+		return nil, fmt.Errorf("request to %s: %w", path, err)
+	}
+	_, isQuestion := header["X-Idempotency-Key"]
+	mayRepeat := isQuestion || header.Get("Idempotency-Key") != ""
 	stop, _ := ctx.Value(stopRetryKey{}).(<-chan struct{})
 	var until time.Time
-	for {
-		resp, err := c.do(ctx, http.MethodPost, path, in, header)
-		if until.IsZero() {
-			until = time.Now().Add(handoverTries * handoverPause)
+	inDoubt := false
+	for losses := 0; ; {
+		resp, wasSent, err := c.tryMembers(ctx, http.MethodPost, path, data, header)
+		if err == nil {
+			return resp, nil
 		}
 		refusal, answered := errors.AsType[*wire.Error](err)
-		if !answered || !shouldFailOver(refusal) || header.Get("Idempotency-Key") == "" || !time.Now().Before(until) {
-			return resp, err
+		isLost := wasSent && c.remote || answered && refusal.Code == wire.CodeUnavailable
+		if isLost {
+			losses++
+		}
+		if until.IsZero() || isLost && losses <= lostLeaders {
+			until = time.Now().Add(handoverTries * handoverPause)
+		}
+		if inDoubt = inDoubt || wasSent && !isQuestion; inDoubt {
+			err = withUnknownOutcome(err)
+		}
+		if !mayRepeat || !shouldFailOver(err) || !answered && losses == 0 || !time.Now().Before(until) {
+			return nil, err
 		}
 		select {
 		case <-stop:

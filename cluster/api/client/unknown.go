@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptrace"
@@ -25,10 +24,10 @@ func traceSending(ctx context.Context) (context.Context, *atomic.Bool) {
 	}), sent
 }
 
-// mayHaveChanged reports whether a request that failed with err may have been carried out all the same.
-func mayHaveChanged(method string, header http.Header, err error) bool {
+// mayChange reports whether a request may change something, so that it matters whether it was carried out.
+func mayChange(method string, header http.Header) bool {
 	_, isQuestion := header["X-Idempotency-Key"]
-	return errors.As(err, new(sentError)) && !isQuestion && method != http.MethodGet && method != http.MethodHead
+	return !isQuestion && method != http.MethodGet && method != http.MethodHead
 }
 
 // withUnknownOutcome adds to an error that an attempt at its request may have been carried out. The error may be the

@@ -19,6 +19,8 @@ type Status struct {
 	Hosts         []Host     `json:"hosts"`
 	Instances     []Instance `json:"instances"`
 	Pending       []Pending  `json:"pending"`
+	// Omitted counts the instances that were left out because of AboutHeader.
+	Omitted int `json:"omitted,omitempty"`
 	// Waiting lists the plans that need approval.
 	Waiting []PendingPlan `json:"waiting,omitempty"`
 	Trash   []Trash       `json:"trash"`

@@ -40,28 +40,28 @@ func (h *Handler) AttentionInput(st state.State, seen *observed.Fleet) attention
 
 // GapFinder is an optional interface of a Planner. FindGaps plans the applied spec against an observation.
 type GapFinder interface {
-	FindGaps(ctx context.Context, st state.State, seen *observed.Fleet) ([]drift.Gap, error)
+	FindGaps(ctx context.Context, st state.State, seen *observed.Fleet, about ...spec.Address) ([]drift.Gap, error)
 }
 
 // refreshGaps replaces the drift controller's gaps, if one runs, by those that follow from a new observation.
-func (h *Handler) refreshGaps(ctx context.Context, in *attention.Input) (err error) {
+func (h *Handler) refreshGaps(ctx context.Context, in *attention.Input, about []spec.Address) (err error) {
 	if finder, ok := h.Planner.(GapFinder); ok && !callOf(ctx).stale {
-		in.Gaps, err = finder.FindGaps(ctx, in.State, in.Seen)
+		in.Gaps, err = finder.FindGaps(ctx, in.State, in.Seen, about...)
 		in.HasPlan = true
 	}
 	return err
 }
 
 // Glancer is an optional interface of a Planner. Glance is Observe without the wait for a host that has just fallen
-// silent.
+// silent, nor for others than the named ones.
 type Glancer interface {
-	Glance(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error)
+	Glance(ctx context.Context, desired *spec.Spec, hosts ...spec.Address) (*observed.Fleet, error)
 }
 
-// glance observes the hosts for a status. Only a controller that watches them finds out later whether one was slow.
-func (h *Handler) glance(ctx context.Context, desired *spec.Spec) (*observed.Fleet, error) {
-	if g, ok := h.Planner.(Glancer); ok && h.driftStatus() != nil {
-		return g.Glance(ctx, desired)
+// glance observes the hosts for a status, which needs some hosts, or all if it names none.
+func (h *Handler) glance(ctx context.Context, desired *spec.Spec, hosts []spec.Address) (*observed.Fleet, error) {
+	if g, ok := h.Planner.(Glancer); ok {
+		return g.Glance(ctx, desired, hosts...)
 	}
 	return h.Planner.Observe(ctx, desired)
 }

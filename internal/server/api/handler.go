@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/budget"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
@@ -53,6 +54,7 @@ type Handler struct {
 	requests *requestOperations
 	overview overview.Feeds[scope.Scope]
 	guests   overview.GuestCache
+	looks    loop.Shared[observation]
 	answers  answerMemory
 	applies  status.Applies
 	overlaps overlapTracker

@@ -52,6 +52,14 @@ func (p *ListParams) query(ctx context.Context) listQuery {
 	return listQuery{Visible: scopeOf(ctx).Sees, Name: p.Name, Limit: p.Limit, Next: p.Next}
 }
 
+// about returns the words of a focus that has all the rows with the name.
+func (p *ListParams) about() []string {
+	if p.Name == "" {
+		return nil
+	}
+	return []string{p.Name}
+}
+
 type hostsInput struct {
 	ListParams
 	State string `query:"state" maxLength:"64" doc:"only those in this state, such as unreachable"`
@@ -59,7 +67,7 @@ type hostsInput struct {
 }
 
 func (h *Handler) listHosts(ctx context.Context, _ state.State, req *hostsInput) (wire.Hosts, error) {
-	s, err := h.observeWithinBudget(ctx)
+	s, err := h.observeWithinBudget(ctx, req.about()...)
 	if err != nil {
 		return wire.Hosts{}, err
 	}
@@ -79,7 +87,7 @@ type instancesInput struct {
 }
 
 func (h *Handler) listInstances(ctx context.Context, _ state.State, req *instancesInput) (wire.Instances, error) {
-	s, err := h.observeWithinBudget(ctx)
+	s, err := h.observeWithinBudget(ctx, req.about()...)
 	if err != nil {
 		return wire.Instances{}, err
 	}

@@ -31,6 +31,7 @@ func (h *Handler) registerOverviewRoutes() {
 }
 
 type overviewInput struct {
+	AboutParams
 	Since string `query:"since" maxLength:"64" doc:"the cursor of the previous response"`
 	Wait  string `query:"wait" doc:"how long to wait with since, such as 30s; at most 10m"`
 	Stale bool   `query:"stale" doc:"whichever member answers, from what it knows"`
@@ -53,6 +54,13 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 		if _, leads := h.Leader(); !leads && !c.stale { // Only the leader observes the hosts.
 			return nil, &wire.Error{Code: wire.CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
 		}
+		if f := findFocus(c.scope, st, convert.SpecInForce(st), req.words()); f != nil && req.Since == "" {
+			seen := cmp.Or(h.LastObservation(), &observed.Fleet{})
+			s := h.buildStatus(c.scope, st, convert.SpecInForce(st), observation{seen: seen, focus: f}, nil)
+			o := overview.FromStatus(s, c.scope.Narrow(st))
+			o.Full, o.Now, o.Removed = true, time.Now().UTC(), []string{}
+			return respond(o)
+		}
 		v := h.overview.Of(c.scope, h.buildOverview).Current(st.Index, req.Since)
 		if v.Cursor() != req.Since || !time.Now().Before(deadline) {
 			if err := c.reserved.GrowForWork(ctx, int64(v.Rows())*budget.CostOfRow); err != nil {
@@ -72,7 +80,7 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
 	seen, reported := h.lastObserved()
 	st := h.Planner.State() // The record is read later, so that it has every operation that was observed.
-	s := h.buildStatus(sc, st, convert.SpecInForce(st), seen, reported, nil)
+	s := h.buildStatus(sc, st, convert.SpecInForce(st), observation{seen: seen, reported: reported}, nil)
 	hideObservationLag(s, st, time.Now())
 	s.Attention = sc.Attention(st, attention.Find(h.AttentionInput(st, seen)))
 	o := overview.FromStatus(s, sc.Narrow(st))

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/attention"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
+	"github.com/novaplan/novaplan/internal/server/api/inventory"
 	"github.com/novaplan/novaplan/internal/server/api/problem"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
@@ -22,12 +23,14 @@ import (
 )
 
 type statusInput struct {
+	AboutParams
 	BackupParams
 	Body wire.StatusRequest
 }
 
 type getStatusInput struct {
 	ReadParams
+	AboutParams
 	BackupParams
 }
 
@@ -45,7 +48,7 @@ func (h *Handler) registerStatusRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		s, err := h.observeStatus(ctx, desired, backups)
+		s, err := h.observeStatus(ctx, desired, backups, req.words()...)
 		return &out[*wire.Status]{Body: s}, err
 	})
 	register(h, viewers().orStale().forStacks(), huma.Operation{
@@ -60,7 +63,7 @@ func (h *Handler) registerStatusRoutes() {
 func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Status, error) {
 	if seen, st := h.LastObservation(), h.Planner.State(); seen != nil && seen.At.After(since) {
 		reported := h.queryGuestAddresses(ctx, hasAssignedAddresses)()
-		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), seen, reported, nil), nil
+		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), observation{seen: seen, reported: reported}, nil), nil
 	}
 	s, _, err := h.observeFleet(ctx, nil, nil)
 	if err != nil {
@@ -74,62 +77,88 @@ func hasAssignedAddresses(in *state.Instance) bool {
 }
 
 // observeFleet observes the hosts and builds the status, without what needs attention. It also returns what the status
-// was built from. A stale request is served from the record alone. For backups, see status.Options.
+// was built from. A stale request is served from the record alone. For backups, see status.Options, and for about,
+// wire.AboutHeader.
 func (h *Handler) observeFleet(
-	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter,
+	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter, about ...string,
 ) (*wire.Status, observation, error) {
-	seen := &observed.Fleet{}
-	var reported map[string][]planner.GuestAddress
-	if !callOf(ctx).stale {
-		var err error
-		guests := h.queryGuestAddresses(ctx, nil)
-		defer guests()
-		if seen, err = h.glance(ctx, desired); err != nil {
-			return nil, observation{}, err
-		}
-		reported = guests()
+	from := observation{seen: &observed.Fleet{}}
+	var f *focus
+	if st := h.Planner.State(); len(about) > 0 {
+		f = findFocus(scopeOf(ctx), st.HostsAs(desired), convert.WholeWith(st, desired), about)
 	}
-	st := h.Planner.State().HostsAs(desired)
-	s := h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, desired), seen, reported, backups)
-	return s, observation{st, seen}, nil
+	var err error
+	look := func() (observation, error) { return h.look(ctx, desired, f) }
+	switch {
+	case callOf(ctx).stale:
+	case desired == nil && f == nil:
+		from, err = h.looks.Do(ctx, look)
+	default:
+		from, err = look()
+	}
+	if err != nil {
+		return nil, observation{}, err
+	}
+	from.st, from.focus = h.Planner.State().HostsAs(desired), f
+	return h.buildStatus(scopeOf(ctx), from.st, convert.WholeWith(from.st, desired), from, backups), from, nil
 }
 
 // observation is the record and its hosts at one time.
 type observation struct {
-	st   state.State
-	seen *observed.Fleet
+	st       state.State
+	seen     *observed.Fleet
+	reported map[string][]planner.GuestAddress
+	focus    *focus
+}
+
+// look observes the hosts that a focus needs, and asks its guests for their addresses.
+func (h *Handler) look(ctx context.Context, desired *spec.Spec, f *focus) (from observation, err error) {
+	var skip func(*state.Instance) bool
+	var hosts []spec.Address
+	if f != nil {
+		skip, hosts = func(in *state.Instance) bool { return !f.has[in.Address] }, f.hosts
+	}
+	guests := h.queryGuestAddresses(ctx, skip)
+	from.seen, err = h.glance(ctx, desired, hosts)
+	from.reported = guests()
+	return from, err
 }
 
 // observeStatus is observeFleet with what needs attention, which takes a plan.
 func (h *Handler) observeStatus(
-	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter,
+	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter, about ...string,
 ) (*wire.Status, error) {
-	s, from, err := h.observeFleet(ctx, desired, backups)
+	s, from, err := h.observeFleet(ctx, desired, backups, about...)
 	if err != nil {
 		return nil, err
 	}
 	st, in := from.st, h.AttentionInput(from.st, from.seen)
 	in.IsFresh = true
-	if err := h.refreshGaps(ctx, &in); err != nil {
+	if err := h.refreshGaps(ctx, &in, from.focus.neighbours(st)); err != nil {
 		return nil, err
 	}
 	if st.Desired == nil && st.Instances.Len() > 0 { // After a takeover, only the caller has a spec.
 		in.State.Desired = state.NewDesired(convert.WholeWith(st, desired))
 	}
 	s.Attention = scopeOf(ctx).Attention(st, attention.Find(in))
+	if from.focus != nil {
+		inventory.KeepRelated(s)
+	}
 	return s, nil
 }
 
 // buildStatus joins the record, a spec and an observation, and adds the status of this controller.
 func (h *Handler) buildStatus(
-	sc scope.Scope, st state.State, desired *spec.Spec, seen *observed.Fleet,
-	reported map[string][]planner.GuestAddress, backups *wire.BackupFilter,
+	sc scope.Scope, st state.State, desired *spec.Spec, from observation, backups *wire.BackupFilter,
 ) *wire.Status {
-	drift := h.driftStatus()
-	s := status.Build(st, desired, seen, status.Options{
+	drift, reported := h.driftStatus(), from.reported
+	s := status.Build(st, desired, from.seen, status.Options{
 		Continuous: h.Shared || drift != nil, Narrow: sc.Narrow, Backups: backups, Owns: sc.Owns,
-		Rounds: h.replicaRounds(),
+		Rounds: h.replicaRounds(), Only: from.focus.only(),
 	})
+	if from.focus != nil {
+		s.Omitted = from.focus.omitted
+	}
 	status.AddGuestAddresses(s, reported)
 	if reported != nil && st.Mode == state.Real { // Simulated guests don't boot.
 		status.ExplainAddresses(s, desired)
@@ -161,17 +190,17 @@ func (h *Handler) getStatus(ctx context.Context, req *getStatusInput) (*out[*wir
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}
-	s, err := h.observeStatus(ctx, nil, backups)
+	s, err := h.observeStatus(ctx, nil, backups, req.words()...)
 	return &out[*wire.Status]{Body: s}, err
 }
 
 // observeWithinBudget is observeFleet for the applied spec and without backups, in a request that has reserved no
 // memory for it yet.
-func (h *Handler) observeWithinBudget(ctx context.Context) (*wire.Status, error) {
+func (h *Handler) observeWithinBudget(ctx context.Context, about ...string) (*wire.Status, error) {
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}
-	s, _, err := h.observeFleet(ctx, nil, nil)
+	s, _, err := h.observeFleet(ctx, nil, nil, about...)
 	return s, err
 }
 

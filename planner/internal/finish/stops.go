@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// showRecordedStops adds a warning for each recorded stop of the stack that the plan leaves as it is. Without it, a
+// showRecordedStops adds a warning for each recorded stop that the plan is about and leaves as it is. Without it, a
 // plan would claim that the guest is as its block says.
 func showRecordedStops(given *input.Given, out *draft.Draft) {
 	changed := map[spec.Address]bool{}
@@ -19,6 +19,9 @@ func showRecordedStops(given *input.Given, out *draft.Draft) {
 		changed[set.Instance] = true
 	}
 	for _, in := range given.State.RecordedStops() {
+		if given.PassesOver(in.Address) || !given.Chooses(in.Address) {
+			continue
+		}
 		want := given.Index.Instances[in.Address]
 		if changed[in.Address] || !given.Owns(in.Address) || want == nil || want.State == spec.Shelved {
 			continue

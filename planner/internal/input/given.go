@@ -59,6 +59,7 @@ type cache struct {
 	rehashed      map[[2]state.Fingerprint]bool
 
 	lostFleet *lostFleet
+	about     map[spec.Address]bool // Options.About
 
 	targets, excluded refs.Selection
 	aliases           map[spec.Address][]spec.Address // the addresses that the proposal's moved blocks replace
@@ -82,7 +83,10 @@ func New(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *Gi
 		State: st, Desired: desired, Spec: desired.Spec, Index: desired.Index, Observed: obs, Now: now,
 		Options:   withVolumeRestores(st, o.Within(o.Tenant)),
 		Scheduler: placement.NewAnswered(desired.Spec.Scheduler, o.Answers), SharedPools: sharedPools(desired.Spec),
-		cache: cache{rules: map[string][]string{}},
+		cache: cache{rules: map[string][]string{}, about: map[spec.Address]bool{}},
+	}
+	for _, a := range o.About {
+		g.cache.about[a] = true
 	}
 	g.applyRecordedStops()
 	return g
@@ -115,7 +119,8 @@ func (g *Given) Leaves(code string) bool { return slices.Contains(g.Options.Leav
 // AskFor returns the one-off command for an instance, or nil.
 func (g *Given) AskFor(a spec.Address) *plan.Ask {
 	for i := range g.Options.Asks {
-		if ask := &g.Options.Asks[i]; ask.Instance == a || ask.Instance == a.Block() {
+		if ask := &g.Options.Asks[i]; ask.Instance == a ||
+			ask.Instance.Covers(a) && ask.Instance == a.Block() { // Block is too slow for each guest of a fleet.
 			return ask
 		}
 	}

@@ -81,7 +81,7 @@ func (h Holds) With(more []spec.Address) Holds {
 // Has reports whether an address is on hold. A plan for one-off commands holds every instance that they do not name.
 // Other stacks' objects are held too, except their guests on hosts that must be emptied.
 func (h Holds) Has(a spec.Address) bool {
-	if len(h.given.Options.Asks) > 0 && a.Kind() == "instance" && h.given.AskFor(a) == nil {
+	if h.given.PassesOver(a) && a.Kind() == "instance" {
 		return true
 	}
 	return h.Lists(a) || !h.given.Owns(a) && a.Kind() != "host" && !h.given.Evicts(a)

@@ -101,3 +101,11 @@ func (g *Given) Describe(a spec.Address) string {
 	}
 	return string(a)
 }
+
+// PassesOver reports whether the plan is about a few instances or volumes, and an address is none of them.
+func (g *Given) PassesOver(a spec.Address) bool {
+	if o := &g.Options; len(o.About) > 0 {
+		return !g.cache.about[a]
+	}
+	return len(g.Options.Asks) > 0 && g.AskFor(a) == nil
+}

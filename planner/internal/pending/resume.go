@@ -45,7 +45,7 @@ func Resume(
 			}
 			continue
 		}
-		j := resumeOperation(given, hosts, future, out, op, shrinks[op.Instance])
+		j := resumeOperation(given, holds, hosts, future, out, op, shrinks[op.Instance])
 		byID[op.ID] = j
 		for _, id := range op.After {
 			if before := byID[id]; before != nil {
@@ -58,7 +58,8 @@ func Resume(
 
 // resumeOperation adds the job and the line of one approved operation. shrink is its instance's, or nil.
 func resumeOperation(
-	given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *draft.Draft, op, shrink *state.Operation,
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, future *placement.Fleet, out *draft.Draft,
+	op, shrink *state.Operation,
 ) *draft.Job {
 	j := &draft.Job{Op: *op, Approved: true, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To), Early: op == shrink}
 	address := op.WithGuest().Subject()
@@ -80,7 +81,7 @@ func resumeOperation(
 		out.Claims[h] = j
 	}
 	j.Change = change
-	if isShown(given, op, address) {
+	if isShown(given, op, address) && !isLeftToServer(given, holds, op) {
 		out.AddChange(change)
 	}
 	out.Jobs = append(out.Jobs, j)
@@ -132,6 +133,21 @@ func isShown(given *input.Given, op *state.Operation, address spec.Address) bool
 	}
 	return given.Owns(address) || given.Options.IsMaintenance() ||
 		(op.Action == state.Migrate || op.Action == state.CopyShelvedImages) && given.Evicts(address)
+}
+
+// isLeftToServer reports whether an approved operation goes on without the command, which is about other guests.
+func isLeftToServer(given *input.Given, holds input.Holds, op *state.Operation) bool {
+	if !given.Options.LeavesOthers {
+		return false
+	}
+	isOther := func(a spec.Address) bool { return given.PassesOver(a) || given.IsLimited() && holds.Lists(a) }
+	switch subject := op.Subject(); {
+	case op.Action == state.CacheImage:
+		return given.PassesOver(op.Image)
+	case subject.Kind() == "instance", subject.Kind() == "volume":
+		return isOther(subject) && isOther(op.WithGuest().Subject()) && (op.Instance == "" || isOther(op.Instance))
+	}
+	return false
 }
 
 // applyOutcome changes the future fleet to how it will be once the job is done.

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Folder plans the spec in dir, shows the plan, asks for approval and carries it out.
@@ -77,6 +78,7 @@ type applier struct {
 	firstBase  uint64           // the revision that the first plan was made against
 	unattended *wire.Unattended // nil if the user approved, or if no other apply overlapped
 	approved   bool             // the controller has accepted a plan
+	revision   uint64           // the one that was in force after that
 	unanswered bool             // it is unknown whether it has accepted the last one
 	ended      time.Time        // when the operations had ended
 	leftOut    []string         // the due work that was planned or begun, but not done
@@ -148,6 +150,14 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	}
 	if r.Stale != nil {
 		return a.handleStale(ctx, r.Stale)
+	}
+	if a.p.IsWhole() || a.opts.editsRevision > 0 && a.opts.editsRevision == plan.Base {
+		a.p.NoteApplied(ctx, a.c, &a.opts.Source, a.revision)
+	}
+	for i := range plan.Changes {
+		if ch := &plan.Changes[i]; a.opts.editOnly && ch.Action == a.command {
+			a.opts.powered = append(a.opts.powered, spec.Address(ch.Address).Local())
+		}
 	}
 	a.opts.foundBusy = a.opts.drains && hasBusyGuests(plan, a.opts.Target)
 	if err := a.finish(ctx, r); err != nil || !a.opts.Purge {

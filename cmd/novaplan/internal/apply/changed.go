@@ -10,6 +10,11 @@ import (
 // changedInstances returns the instances that a plan works on or renames. An edit that is only recorded changes nothing
 // that the closing table shows.
 func changedInstances(p *wire.Plan, instances []wire.Instance) []wire.Instance {
+	changed := changedAddresses(p)
+	return slices.DeleteFunc(slices.Clone(instances), func(in wire.Instance) bool { return !changed[in.Address] })
+}
+
+func changedAddresses(p *wire.Plan) map[string]bool {
 	changed := map[string]bool{}
 	for i := range p.Operations {
 		changed[p.Operations[i].Instance] = true
@@ -19,5 +24,5 @@ func changedInstances(p *wire.Plan, instances []wire.Instance) []wire.Instance {
 			changed[c.Address] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(instances), func(in wire.Instance) bool { return !changed[in.Address] })
+	return changed
 }

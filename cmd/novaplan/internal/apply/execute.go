@@ -40,7 +40,7 @@ func (a *applier) execute(ctx context.Context) (Outcome, error) {
 		out, err = Submit(client.RetryUntil(work, retrying.Done()), a.p.Session, request,
 			func(e wire.Event) error {
 				if e.Type == wire.EventApproved {
-					a.approved = true
+					a.approved, a.revision = true, e.Revision
 					approved <- struct{}{}
 				}
 				if o := e.Operation; e.Type == wire.EventFinished && o != nil && o.Unverified {
@@ -87,7 +87,9 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 	// Housekeeping lists the whole fleet, when the heap is at its largest anyway.
 	defer tuning.StopGrowing()()
 	a.ended = time.Now()
-	if local := a.p.Session.Local; local != nil && !r.Interrupted {
+	// Housekeeping waits for every host. After a stop, start or reboot, it is left to the next apply if one hangs.
+	isUrgent := slices.Contains([]string{"stop", "start", "reboot"}, a.command)
+	if local := a.p.Session.Local; local != nil && !r.Interrupted && !(isUrgent && local.HasLateHosts()) {
 		if err := local.Housekeeping(ctx); err != nil {
 			a.c.Warnf("clearing up: %v", err)
 		}

@@ -31,6 +31,9 @@ type Options struct {
 	drains    bool           // the targets are hosts that are to be emptied
 	foundBusy bool           // the drain's last plan had to leave guests on them, and waited for their operations
 	obstacles []wire.Message // why guests can be neither started nor stopped under the applied spec
+
+	editsRevision uint64         // the revision that the folder had before its edits, or 0 if that is unknown
+	powered       []spec.Address // the guests that the plan of those edits has started or stopped
 }
 
 // qualifyAsks gives the addresses of one-off events the prefix of the session's stack. All must be of that stack.

@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/escape"
@@ -34,7 +36,8 @@ func (a *applier) showOutputs(ctx context.Context) error {
 		return err
 	}
 	var values []lang.OutputValue
-	if !a.p.Request.Options.Destroy { // After a destroy, outputs have nothing to refer to.
+	// After a destroy, outputs have nothing to refer to.
+	if !a.p.Request.Options.Destroy && !a.isAboutFewGuests() {
 		values = a.evaluateOutputs(status)
 	}
 	if a.opts.JSON {
@@ -79,9 +82,23 @@ func (a *applier) otherFolder() string {
 	return a.p.Location.Dir
 }
 
-// fetchStatus returns the fleet's status. It calls a local controller directly, because memory use peaks at the end of
-// a large apply.
+// isAboutFewGuests reports whether the command prints only what concerns the guests that it has named.
+func (a *applier) isAboutFewGuests() bool {
+	return !a.opts.JSON && a.command != "drain" && (a.opts.editOnly || a.p.Folder == nil && len(a.opts.Asks) > 0)
+}
+
+// fetchStatus returns the status of the guests that the outputs need. For a whole fleet it calls a local controller
+// directly, because memory use peaks at the end of a large apply.
 func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
+	if a.isAboutFewGuests() {
+		guests := slices.DeleteFunc(slices.Sorted(maps.Keys(changedAddresses(a.p.Plan))), func(address string) bool {
+			return spec.Address(address).Kind() != "instance"
+		})
+		if len(guests) == 0 {
+			return &wire.Status{}, nil
+		}
+		return a.p.Session.About(guests...).WithBackups(connect.NoBackups()).Status(ctx, wire.StatusRequest{})
+	}
 	if local := a.p.Session.Local; local != nil {
 		return local.Handler.FleetStatus(ctx, cmp.Or(a.ended, time.Now()))
 	}

@@ -54,6 +54,7 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	if err != nil {
 		return err
 	}
+	targeted.editsRevision = opts.AppliedRevision(ctx, c, dir)
 	preview := previewEvent(ctx, c, dir, opts, command)
 	if !targeted.hasEdits() && !needsFolder(preview) {
 		return Recorded(ctx, c, dir, wire.From{}, opts, command)
@@ -65,6 +66,11 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	}
 	if err := editAndApply(ctx, c, dir, &targeted, command); err != nil {
 		return err
+	}
+	if !slices.ContainsFunc(opts.Asks, func(ask wire.Ask) bool {
+		return !slices.Contains(targeted.powered, spec.Address(ask.Instance).Local())
+	}) {
+		return nil
 	}
 	if rest := previewEvent(ctx, c, dir, opts, command); rest != nil && rest.Empty() && !rest.Blocked() {
 		return nil

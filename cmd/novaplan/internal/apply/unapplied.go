@@ -52,8 +52,8 @@ func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposa
 // checkAgainstFiles refuses a one-off event that the applied spec allows but the unapplied files do not. Either the
 // next apply would undo the event, or the user has just forbidden it. A recorded stop overrules the files.
 func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
-	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || !specdir.HasSpec(p.Location.Dir) ||
-		slices.ContainsFunc(opts.Asks, isRecorded) || p.Location.IsOtherStack(ctx) {
+	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || slices.ContainsFunc(opts.Asks, isRecorded) ||
+		!opts.NeedsFiles(ctx, c, p.Location.Dir, "plan") {
 		return nil
 	}
 	current, err := loadCurrentFiles(ctx, c, p, opts)

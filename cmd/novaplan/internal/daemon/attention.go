@@ -63,9 +63,11 @@ func (s *server) refreshOutlook(context.Context) error {
 }
 
 // Glance implements api.Glancer.
-func (b *apiBackend) Glance(ctx context.Context, desired *spec.Spec) (seen *observed.Fleet, err error) {
+func (b *apiBackend) Glance(
+	ctx context.Context, desired *spec.Spec, hosts ...spec.Address,
+) (seen *observed.Fleet, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
-		seen, err = c.Glance(ctx, desired)
+		seen, err = c.Glance(ctx, desired, hosts...)
 		return err
 	})
 	return seen, err
@@ -73,10 +75,10 @@ func (b *apiBackend) Glance(ctx context.Context, desired *spec.Spec) (seen *obse
 
 // FindGaps implements api.GapFinder.
 func (b *apiBackend) FindGaps(
-	ctx context.Context, st state.State, seen *observed.Fleet,
+	ctx context.Context, st state.State, seen *observed.Fleet, about ...spec.Address,
 ) (gaps []drift.Gap, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
-		gaps, err = c.FindGaps(ctx, st, seen)
+		gaps, err = c.FindGaps(ctx, st, seen, about...)
 		return err
 	})
 	return gaps, err

@@ -29,7 +29,11 @@ func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpos
 	if err != nil {
 		return nil, err
 	}
-	return p, p.PlanAndCheck(ctx, c, opts.ToWire(), purpose)
+	err = p.PlanAndCheck(ctx, c, opts.ToWire(), purpose)
+	if err == nil && p.IsWhole() && p.Plan.Empty() && !p.Plan.Blocked() {
+		p.NoteApplied(ctx, c, &opts.Source, p.Plan.Base)
+	}
+	return p, err
 }
 
 // Load evaluates the spec in dir, locates its record and identifies its images. The proposal has no session yet.
@@ -122,13 +126,14 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 }
 
 // withoutSpec returns a proposal that uses a server's applied spec. It returns nil unless a server is named, and dir
-// is the working directory and has no spec, or the command is about another stack than dir's.
+// is the working directory and has no spec, or the command is about another stack than dir's, or it is about some
+// guests and dir has the applied spec.
 func withoutSpec(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) *Proposal {
 	if connect.ServerOf(c, dir) == nil || opts.Simulate {
 		return nil
 	}
 	p := &Proposal{Spec: &spec.Spec{}, Location: opts.Locate(c, dir, command)}
-	if p.Location.IsOtherStack(ctx) {
+	if p.Location.IsOtherStack(ctx) || len(c.Guests) > 0 && opts.AppliedRevision(ctx, c, dir) > 0 {
 		return p
 	}
 	if dir != "." {

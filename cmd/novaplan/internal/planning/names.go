@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
@@ -31,6 +32,7 @@ type NameSources struct {
 func (s *Source) Names(ctx context.Context, c *cli.Context, dir, command string, words ...string) NameSources {
 	noteStackOf(c, words)
 	at := s.Locate(c, dir, command)
+	needsFiles := sync.OnceValue(func() bool { return s.NeedsFiles(ctx, c, dir, command) })
 	inSession := func(read func(context.Context, *connect.Session) (*names.Directory, error)) names.Source {
 		return func() (*names.Directory, error) {
 			session, err := connect.OpenExisting(ctx, at)
@@ -55,13 +57,16 @@ func (s *Source) Names(ctx context.Context, c *cli.Context, dir, command string,
 	}
 	return NameSources{
 		Record: inSession(func(ctx context.Context, s *connect.Session) (*names.Directory, error) {
+			if !needsFiles() { // It takes all guests to tell which of them the files rename.
+				s.Client = s.About(words...)
+			}
 			return NamesInRecord(ctx, s, words)
 		}),
 		History: inSession(namesInHistory),
 		Trash:   inTrash(func(*wire.TrashItem) bool { return true }),
 		Deleted: inTrash(isUndeletable),
 		Files: func() (*names.Directory, error) {
-			if !specdir.HasSpec(dir) || at.IsOtherStack(ctx) {
+			if !needsFiles() {
 				return nil, nil
 			}
 			_, files, _ := s.EvaluateInChild(ctx, c, dir) // Files with mistakes only have no names to offer.

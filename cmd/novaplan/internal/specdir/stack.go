@@ -27,6 +27,9 @@ func (l *Loader) FindStack(ctx context.Context, c *cli.Context, dir string) Stac
 	if kept.Spec == nil && !mayNameStack(dir) {
 		return Stack{Name: spec.DefaultStack}
 	}
+	if applied, ok := Recall[Applied](l, c, dir); ok {
+		return applied.Stack
+	}
 	result := l.tryWithoutCatalog(ctx, c, dir)
 	switch named := result.Stack.Name != "" && result.Stack.Name != spec.DefaultStack; {
 	case named, result.Stack.Name != "" && result.Diagnostics.ErrorCount == 0:

@@ -103,6 +103,44 @@ func IsGuest(pattern string, in *wire.Instance) bool {
 			strings.ContainsAny(pattern, ".[") && p.Local().Covers(a.Local()))
 }
 
+// Names are those by which a command may know a guest, beside its address. Each may be empty.
+type Names struct {
+	Wanted, InForce, Boot, Domain string
+	Host                          spec.Address
+}
+
+// Word is a name, a pattern or an address on a command line.
+type Word struct {
+	text string
+	head string // its plain beginning, which all that it stands for must have
+}
+
+// NewWord prepares a word for comparisons with the guests of a whole fleet.
+func NewWord(text string) Word {
+	local := string(spec.Address(text).Local())
+	if end := strings.IndexAny(local, `.[*?\`); end >= 0 {
+		local = local[:end]
+	}
+	return Word{text, local}
+}
+
+// MayMean reports whether any command may take the word for a guest: as a pattern, or as one of its spellings.
+func (w Word) MayMean(a spec.Address, n Names) bool {
+	if !strings.Contains(string(a), w.head) && !slices.ContainsFunc(
+		[]string{n.Wanted, n.InForce, n.Boot, n.Domain, string(n.Host)},
+		func(name string) bool { return strings.HasPrefix(name, w.head) }) {
+		return false
+	}
+	in := wire.Instance{Address: string(a), BootName: n.Boot, Domain: n.Domain, Host: string(n.Host)}
+	local := string(spec.Address(w.text).Local())
+	for _, in.Name = range slices.Compact([]string{n.Wanted, n.InForce, n.Boot}) {
+		if IsGuest(w.text, &in) || local == in.Name+"."+a.Tenant() {
+			return true
+		}
+	}
+	return local == strings.ReplaceAll(a.Short(), `"`, "") || local == strings.ReplaceAll(string(a.Local()), `"`, "")
+}
+
 func isInModule(pattern string, a spec.Address) bool {
 	for module := range a.Modules() {
 		if isBlock(pattern, string(module)) || like(pattern, module.Short()) {
@@ -133,23 +171,35 @@ func (f *Filter) Narrow(s *wire.Status) {
 	s.Instances = f.Select(s)
 	kept := map[string]bool{}
 	for i := range s.Instances {
-		kept[s.Instances[i].Address], kept[s.Instances[i].Host] = true, true
+		kept[s.Instances[i].Host] = true
 	}
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
 		kept[h.Address] = kept[h.Address] || slices.Contains(f.Guests, h.Address) ||
 			len(f.Hosts) > 0 && passes(f.Hosts, func(p string) bool { return like(p, h.Name) || p == h.Address })
 	}
+	s.Hosts = keep(s.Hosts, kept, func(h *wire.Host) string { return h.Address })
+	s.Backups = keep(s.Backups, KeepRelated(s), func(b *wire.Backup) string { return b.Instance })
+}
+
+// KeepRelated reduces a status to what it says about its instances, their volumes and its hosts, and returns their
+// addresses. It leaves the backups, some of which may be those of a former guest with the same name.
+func KeepRelated(s *wire.Status) (kept map[string]bool) {
+	kept = map[string]bool{}
+	for i := range s.Instances {
+		kept[s.Instances[i].Address], kept[s.Instances[i].Host] = true, true
+	}
+	for i := range s.Hosts {
+		kept[s.Hosts[i].Address] = true
+	}
 	delete(kept, "")
 	s.Volumes = keep(s.Volumes, kept, func(v *wire.Volume) string { return v.Instance })
 	for i := range s.Volumes {
 		kept[s.Volumes[i].Address] = true
 	}
-	s.Hosts = keep(s.Hosts, kept, func(h *wire.Host) string { return h.Address })
 	s.Pending = keep(s.Pending, kept, func(p *wire.Pending) string { return cmp.Or(p.Instance, p.Volume) })
 	s.Trash = keep(s.Trash, kept, func(t *wire.Trash) string { return t.Instance })
 	s.Snapshots = keep(s.Snapshots, kept, func(d *wire.DiskSnapshot) string { return cmp.Or(d.Instance, d.Volume) })
-	s.Backups = keep(s.Backups, kept, func(b *wire.Backup) string { return b.Instance })
 	s.BackupProblems = keep(s.BackupProblems, kept, func(p *wire.BackupProblem) string { return p.Instance })
 	s.RestoreProblems = keep(s.RestoreProblems, kept, func(p *wire.BackupProblem) string { return p.Instance })
 	s.NextBackups = keep(s.NextBackups, kept, func(n *wire.NextBackup) string { return n.Of })
@@ -160,6 +210,7 @@ func (f *Filter) Narrow(s *wire.Status) {
 	if s.Keeping != nil {
 		s.Keeping.Drift = keep(s.Keeping.Drift, kept, func(d *wire.Drift) string { return d.Address })
 	}
+	return kept
 }
 
 func keep[T any](rows []T, kept map[string]bool, address func(*T) string) []T {

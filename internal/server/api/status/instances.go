@@ -19,9 +19,12 @@ import (
 
 // describeInstances lists the instances of the spec in spec order, then those that only the record has.
 func (v *fleetView) describeInstances() []wire.Instance {
-	out := make([]wire.Instance, 0, len(v.desired.Spec.Instances))
+	out := make([]wire.Instance, 0, cmp.Or(len(v.opts.Only), len(v.desired.Spec.Instances)))
 	for i := range v.desired.Spec.Instances {
 		want := &v.desired.Spec.Instances[i]
+		if v.opts.omits(want.Address) {
+			continue
+		}
 		have, placed := v.st.Instances.Get(string(want.Address))
 		if s, shelved := v.st.Shelved.Get(string(want.Address)); shelved && !placed {
 			out = append(out, v.describeShelved(want, s))
@@ -30,13 +33,13 @@ func (v *fleetView) describeInstances() []wire.Instance {
 		out = append(out, v.describeInstance(want, have))
 	}
 	for address, have := range v.st.Instances.All() {
-		if v.desired.Index.Instances[spec.Address(address)] == nil {
+		if a := spec.Address(address); !v.opts.omits(a) && v.desired.Index.Instances[a] == nil {
 			out = append(out, v.describeInstance(nil, have))
 			v.noteOwner(&out[len(out)-1])
 		}
 	}
 	for address, s := range v.st.Shelved.All() {
-		if v.desired.Index.Instances[spec.Address(address)] == nil {
+		if a := spec.Address(address); !v.opts.omits(a) && v.desired.Index.Instances[a] == nil {
 			out = append(out, v.describeShelved(nil, s))
 		}
 	}

@@ -22,11 +22,15 @@ type Options struct {
 	Backups *wire.BackupFilter
 	// Owns selects the addresses whose backups are listed. If it is nil, all are.
 	Owns func(spec.Address) bool
+	// Only selects instances and hosts. Their volumes and hosts are listed too. If it is nil, all are listed.
+	Only map[spec.Address]bool
 	// Rounds holds what is known of the rounds of replicas, by the UUIDs of their guests.
 	Rounds map[string]planner.RoundStatus
 }
 
 func (o Options) owns(a spec.Address) bool { return o.Owns == nil || o.Owns(a) }
+
+func (o Options) omits(a spec.Address) bool { return o.Only != nil && !o.Only[a] }
 
 // Build joins the record, a spec and an observation into a status.
 func Build(st state.State, desired *spec.Spec, seen *observed.Fleet, opts Options) *wire.Status {
@@ -45,10 +49,16 @@ func Build(st state.State, desired *spec.Spec, seen *observed.Fleet, opts Option
 			s.AppliedAt, s.AppliedBy = r.At, r.By
 		}
 	}
-	for i := range desired.Hosts {
-		s.Hosts = append(s.Hosts, view.describeHost(&desired.Hosts[i]))
-	}
 	s.Instances = view.describeInstances()
+	inUse := map[string]bool{} // A guest that was moved by hand isn't on its recorded host.
+	for i := range s.Instances {
+		inUse[s.Instances[i].Host] = true
+	}
+	for i := range desired.Hosts {
+		if h := &desired.Hosts[i]; !opts.omits(h.Address) || inUse[string(h.Address)] {
+			s.Hosts = append(s.Hosts, view.describeHost(h))
+		}
+	}
 	for _, o := range st.Operations.All() {
 		if !o.Phase.Final() {
 			s.Pending = append(s.Pending, wire.Pending{
@@ -64,7 +74,9 @@ func Build(st state.State, desired *spec.Spec, seen *observed.Fleet, opts Option
 		view.addBackups(s, st)
 	}
 	for _, v := range st.Volumes.All() {
-		s.Volumes = append(s.Volumes, view.describeVolume(v))
+		if !opts.omits(v.Instance) {
+			s.Volumes = append(s.Volumes, view.describeVolume(v))
+		}
 	}
 	view.addTrash(s)
 	return s

@@ -1,0 +1,198 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// A command about a few guests needs only their hosts. The others are as the drift controller last saw them, and
+// without one they get a moment to answer. DESIGN.md says why that is safe.
+
+// lateMemory is how long a host that was left out isn't asked again, unless a command needs it.
+const lateMemory = time.Minute
+
+// narrowRequest makes a request wait only for the needed hosts. It returns the last observation if the others are to be
+// taken from that.
+func (c *Controller) narrowRequest(request *observe.Observer, needed []spec.Address) (watched *observed.Fleet) {
+	request.Needed = needed
+	if status, _ := c.DriftStatus(); status.HasPlan && request.Last != nil &&
+		!slices.ContainsFunc(request.Hosts, func(h *spec.Host) bool { return request.Last.Hosts[h.Address] == nil }) {
+		watched = request.Last
+	}
+	request.Hosts = slices.DeleteFunc(slices.Clone(request.Hosts), func(h *spec.Host) bool {
+		if slices.Contains(needed, h.Address) {
+			return false
+		}
+		at, wasLate := c.late.Load(h.Address)
+		return watched != nil || wasLate && time.Since(at.(time.Time)) < lateMemory
+	})
+	return watched
+}
+
+// completeObservation returns an observation of some hosts with the others from watched, which may be nil. It notes
+// which of the asked hosts were late.
+func (c *Controller) completeObservation(seen, watched *observed.Fleet, asked []*spec.Host) *observed.Fleet {
+	fresh := []spec.Address{}
+	for _, h := range asked {
+		if seen.Hosts[h.Address] != nil {
+			fresh = append(fresh, h.Address)
+		} else {
+			c.late.Store(h.Address, time.Now())
+		}
+	}
+	if watched != nil {
+		folders := seen.BackupFolders
+		seen = observe.Merge(watched, observe.Partial{Observed: seen})
+		seen.BackupFolders = folders
+	}
+	seen.Fresh = fresh
+	return seen
+}
+
+// HasLateHosts reports whether a command about a few guests has gone on without another host.
+func (c *Controller) HasLateHosts() bool {
+	for range c.late.Range {
+		return true
+	}
+	return false
+}
+
+// nearAsks are the commands that neither delete nor replace a disk that a guest writes to.
+var nearAsks = []plan.AskAction{
+	plan.AskStop, plan.AskStart, plan.AskReboot, plan.AskMigrate, plan.AskSnapshot, plan.AskBackup,
+}
+
+// findNearGuests returns the guests of a plan that may do without the other hosts: one for commands of nearAsks, or one
+// that targets an edit of state. It returns nil for any other plan.
+func findNearGuests(st state.State, desired *spec.Spec, opts plan.Options) (guests []*state.Instance) {
+	opts = opts.Within(opts.Tenant)
+	named := opts.Target
+	if len(opts.Asks) > 0 {
+		named = nil
+	} else if desired == nil || st.Desired == nil || !slices.ContainsFunc(desired.Instances, func(want spec.Instance) bool {
+		if !slices.ContainsFunc(named, func(a spec.Address) bool { return a.Covers(want.Address) }) {
+			return false
+		}
+		was := st.Desired.Index.Instances[want.Address]
+		return was != nil && was.State != want.State
+	}) {
+		return nil
+	}
+	for _, ask := range opts.Asks {
+		if !slices.Contains(nearAsks, ask.Action) {
+			return nil
+		}
+		named = append(named, ask.Instance)
+	}
+	for _, a := range named {
+		before := len(guests)
+		for _, in := range st.Instances.Prefix(string(a)) {
+			if a.Covers(in.Address) {
+				guests = append(guests, in)
+			}
+		}
+		if len(guests) == before {
+			return nil
+		}
+	}
+	if opts.Destroy || opts.IsMaintenance() || opts.IsWhatIf() || len(guests) > maxNearGuests {
+		return nil
+	}
+	return guests
+}
+
+// maxNearGuests is about as many as a host has. To ask every host for more is dearer than to observe them all.
+const maxNearGuests = 20
+
+// isNearEnough reports whether a plan for guests needs nothing of the hosts that were not read for it, other than
+// those of its own operations. A plan with errors does: they may come from outdated facts, and only all hosts can
+// explain them.
+func (c *Controller) isNearEnough(
+	ctx context.Context, guests []*state.Instance, opts *plan.Options, p *plan.Plan, seen *observed.Fleet,
+) bool {
+	isFinal := !slices.ContainsFunc(p.Errors, func(m plan.Message) bool { return m.Code != plan.CodeOtherState })
+	onlyPower := !slices.ContainsFunc(p.Operations, func(op state.Operation) bool {
+		return !slices.Contains([]state.Action{state.Stop, state.StartUp, state.Resume, state.CheckReady}, op.Action)
+	})
+	if !isFinal || len(p.Unplaced) > 0 || len(opts.Asks) == 0 && !onlyPower {
+		return false
+	}
+	var off []string
+	for _, in := range guests {
+		home := seen.Hosts[in.Host]
+		if home == nil || !home.Reachable {
+			return false
+		}
+		at := slices.IndexFunc(home.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID })
+		if at < 0 {
+			return false
+		}
+		if !home.Domains[at].Power.Active() {
+			off = append(off, in.UUID)
+		}
+	}
+	return len(off) == 0 || c.isNowhereElse(ctx, off, seen)
+}
+
+// canvassTimeout is how long isNowhereElse waits. After that, a whole observation decides about the silent host.
+const canvassTimeout = 3 * time.Second
+
+// isNowhereElse asks the hosts that were not read whether they have one of the domains. A guest that is off on its
+// host may have been moved by hand, and must not start a second time.
+func (c *Controller) isNowhereElse(ctx context.Context, uuids []string, seen *observed.Fleet) bool {
+	defer c.hosts.Hold()()
+	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	var inDoubt atomic.Bool
+	st := c.rec.State()
+	for _, block := range c.hostsToObserve(st, nil) {
+		last := seen.Hosts[block.Address]
+		switch {
+		case slices.Contains(seen.Fresh, block.Address):
+		case last == nil:
+			inDoubt.Store(true)
+		case !last.Reachable && st.ModeOf(block) == spec.ModeFenced:
+		default:
+			asking.Go(func() {
+				host, err := c.hosts.Connect(ctx, block)
+				for i := 0; err == nil && i < len(uuids); i++ {
+					if _, err = host.GetDomain(ctx, uuids[i]); errors.Is(err, hypervisor.ErrNotFound) {
+						err = nil
+					} else if err == nil {
+						err = hypervisor.ErrExists
+					}
+				}
+				if err != nil {
+					inDoubt.Store(true)
+					cancel()
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return !inDoubt.Load()
+}
+
+// unreadHosts returns the hosts of a plan's operations that were not read for it.
+func unreadHosts(p *plan.Plan, seen *observed.Fleet) (hosts []spec.Address) {
+	for i := range p.Operations {
+		for _, a := range []spec.Address{p.Operations[i].From, p.Operations[i].To} {
+			if a != "" && !slices.Contains(seen.Fresh, a) {
+				hosts = append(hosts, a)
+			}
+		}
+	}
+	return hosts
+}

@@ -1,0 +1,104 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// withWatchedFleet runs a test on hosts with two guests each, which a drift controller watches if served is set.
+func withWatchedFleet(t *testing.T, hosts int, served bool, test func(*fleet)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, hosts, true)
+		f.wantInstances(2 * hosts)
+		f.startController()
+		defer f.kill()
+		if f.apply(); served {
+			defer f.startDriftController(driftcontrol.Options{Interval: time.Hour})()
+			time.Sleep(time.Minute)
+		}
+		test(f)
+	})
+}
+
+func (f *fleet) planAsk(a plan.Ask) *plan.Plan {
+	f.t.Helper()
+	p, _, err := f.c.Plan(f.t.Context(), nil, plan.Options{Asks: []plan.Ask{a}})
+	f.must(err)
+	return p
+}
+
+func TestCommandsCallOnlyTheirHosts(t *testing.T) {
+	for _, a := range []plan.Ask{
+		{Action: plan.AskReboot}, {Action: plan.AskStop, Record: true}, {Action: plan.AskSnapshot, Name: "s"},
+		{Action: plan.AskMigrate},
+	} {
+		calls := map[int]int{}
+		for _, hosts := range []int{3, 30} {
+			withWatchedFleet(t, hosts, true, func(f *fleet) {
+				in, _ := f.vm(0)
+				a.Instance = in.Address
+				before := f.world.Calls()
+				if p := f.planAsk(a); len(p.Operations) == 0 || len(p.Errors)+len(p.LeftOut) > 0 {
+					t.Errorf("%s: %d operations, errors %v, left out %v", a.Action, len(p.Operations), p.Errors, p.LeftOut)
+				}
+				calls[hosts] = f.world.Calls() - before
+			})
+		}
+		if calls[30] > calls[3] {
+			t.Errorf("%s: %d calls among 3 hosts, and %d among 30", a.Action, calls[3], calls[30])
+		}
+	}
+}
+
+func TestCommandsDoNotWaitForOtherHosts(t *testing.T) {
+	for _, served := range []bool{false, true} {
+		withWatchedFleet(t, 2, served, func(f *fleet) {
+			in, host := f.vm(0)
+			other := fmt.Sprint("kvm", 3-host)
+			f.world.SetCondition(other, sim.Hung)
+			defer f.world.SetCondition(other, sim.Up)
+			began := time.Now()
+			f.asks = []plan.Ask{{Action: plan.AskReboot, Instance: in.Address, Hard: true}}
+			f.apply()
+			f.spec.Instances[0].State = spec.Stopped
+			p, _, err := f.c.Plan(t.Context(), new(f.copySpec()), plan.Options{Target: []spec.Address{in.Address}})
+			f.must(err)
+			_, err = f.c.Glance(t.Context(), nil, in.Host)
+			if f.must(err); time.Since(began) > 3*time.Second || len(p.Operations) != 1 ||
+				f.lastOperation(state.Reboot).Phase != state.Done {
+				t.Errorf("served %t: it took %s, and the stop has %d operations", served, time.Since(began), len(p.Operations))
+			}
+		})
+	}
+}
+
+// The drift controller hasn't heard of the second domain, and the guest's own host has nothing unusual.
+func TestStartKnowsThatTheGuestRunsElsewhere(t *testing.T) {
+	withWatchedFleet(t, 3, true, func(f *fleet) {
+		in, host := f.vm(0)
+		f.asks = nil
+		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: in.Address, Record: true}}}))
+		time.Sleep(time.Minute)
+		start := plan.Ask{Action: plan.AskStart, Instance: in.Address}
+		before := f.world.Calls()
+		f.planAsk(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm[1]"})
+		ofOneHost := f.world.Calls() - before
+		if p := f.planAsk(start); len(p.Operations) != 1 || f.world.Calls()-before > 2*ofOneHost+2 {
+			t.Errorf("%d operations, and %d calls; one host takes %d", len(p.Operations), f.world.Calls()-before-ofOneHost, ofOneHost)
+		}
+		other := f.openHost(host%3 + 1)
+		f.must(other.DefineDomain(t.Context(), f.definitionOf(in.UUID)))
+		f.must(other.StartDomain(t.Context(), in.UUID))
+		if p := f.planAsk(start); len(p.Operations) > 0 || len(p.Freeze) != 1 {
+			t.Errorf("%d operations, and the errors %v", len(p.Operations), p.Errors)
+		}
+	})
+}
