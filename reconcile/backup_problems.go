@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -33,11 +34,16 @@ func (c *Controller) BackupProblems(ctx context.Context) []planner.BackupProblem
 }
 
 // checkBackupFolders returns observed.Fleet.BackupFolders for the applied spec and desired, which may be nil. A mount
-// that hangs holds it up only once and briefly, and keeps one thread for each folder.
+// that hangs holds it up only once and briefly, and keeps one thread for each folder. If hosts are named, it skips
+// the guests of others.
 func (c *Controller) checkBackupFolders(
-	ctx context.Context, st state.State, desired *spec.Spec,
+	ctx context.Context, st state.State, desired *spec.Spec, hosts ...spec.Address,
 ) map[spec.Address]string {
-	return c.findFolderFaults(ctx, st, withBackupFolders(st, desired))
+	subjects := slices.DeleteFunc(withBackupFolders(st, desired), func(want *spec.Instance) bool {
+		in, ok := st.Instances.Get(string(want.Address))
+		return len(hosts) > 0 && ok && !slices.Contains(hosts, in.Host)
+	})
+	return c.findFolderFaults(ctx, st, subjects)
 }
 
 // findFolderFaults is checkBackupFolders for the given instances. Each folder is checked by itself, because they may be

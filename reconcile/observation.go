@@ -42,7 +42,7 @@ func (c *Controller) observeFor(
 ) (*observed.Fleet, error) {
 	defer c.hosts.Hold()()
 	record := c.rec.State()
-	folders := c.checkBackupFolders(ctx, record, desired)
+	folders := c.checkBackupFolders(ctx, record, desired, needed...)
 	needsTopology, cpus := observe.NeedsTopology(record, desired), observe.RecordedCPUs(record, desired)
 	reliances := observe.ReliancesOf(record, desired)
 	if desired.TenantName() != "" {

@@ -69,9 +69,9 @@ func TestCommandsDoNotWaitForOtherHosts(t *testing.T) {
 			f.asks = []plan.Ask{{Action: plan.AskReboot, Instance: in.Address, Hard: true}}
 			f.apply()
 			f.spec.Instances[0].State = spec.Stopped
-			p, _, err := f.c.Plan(t.Context(), new(f.copySpec()), plan.Options{Target: []spec.Address{in.Address}})
+			p, _, err := f.c.Plan(f.t.Context(), new(f.copySpec()), plan.Options{Target: []spec.Address{in.Address}})
 			f.must(err)
-			_, err = f.c.Glance(t.Context(), nil, in.Host)
+			_, err = f.c.Glance(f.t.Context(), nil, in.Host)
 			if f.must(err); time.Since(began) > 3*time.Second || len(p.Operations) != 1 ||
 				f.lastOperation(state.Reboot).Phase != state.Done {
 				t.Errorf("served %t: it took %s, and the stop has %d operations", served, time.Since(began), len(p.Operations))
@@ -84,7 +84,6 @@ func TestCommandsDoNotWaitForOtherHosts(t *testing.T) {
 func TestStartKnowsThatTheGuestRunsElsewhere(t *testing.T) {
 	withWatchedFleet(t, 3, true, func(f *fleet) {
 		in, host := f.vm(0)
-		f.asks = nil
 		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: in.Address, Record: true}}}))
 		time.Sleep(time.Minute)
 		start := plan.Ask{Action: plan.AskStart, Instance: in.Address}
@@ -95,8 +94,8 @@ func TestStartKnowsThatTheGuestRunsElsewhere(t *testing.T) {
 			t.Errorf("%d operations, and %d calls; one host takes %d", len(p.Operations), f.world.Calls()-before-ofOneHost, ofOneHost)
 		}
 		other := f.openHost(host%3 + 1)
-		f.must(other.DefineDomain(t.Context(), f.definitionOf(in.UUID)))
-		f.must(other.StartDomain(t.Context(), in.UUID))
+		f.must(other.DefineDomain(f.t.Context(), f.definitionOf(in.UUID)))
+		f.must(other.StartDomain(f.t.Context(), in.UUID))
 		if p := f.planAsk(start); len(p.Operations) > 0 || len(p.Freeze) != 1 {
 			t.Errorf("%d operations, and the errors %v", len(p.Operations), p.Errors)
 		}

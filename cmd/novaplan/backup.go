@@ -139,14 +139,15 @@ func (b *backupCommand) ask(asks ...wire.Ask) error {
 	return runRecorded(b.c, b.cmd, ".", wire.From{}, &flags, topCommand(b.cmd).Name())
 }
 
-// status returns the status of the stack, without its prefix. It has at least the backups that a filter selects.
-func (b *backupCommand) status(ctx context.Context, needed wire.BackupFilter) (*wire.Status, error) {
+// status returns the status of the stack, without its prefix. It has at least the backups that a filter selects, and
+// the guests that some words stand for, or all.
+func (b *backupCommand) status(ctx context.Context, needed wire.BackupFilter, about ...string) (*wire.Status, error) {
 	session, err := connect.OpenExisting(ctx, b.flags.Locate(b.c, ".", topCommand(b.cmd).Name()))
 	if err != nil {
 		return nil, err
 	}
 	defer session.Close()
-	s, err := session.WithBackups(needed).Status(ctx, wire.StatusRequest{})
+	s, err := session.About(about...).WithBackups(needed).Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +160,11 @@ func (b *backupCommand) find(words []string) ([]wire.Backup, error) {
 	for _, word := range words {
 		needed.Of = append(needed.Of, cli.RequoteKey(strings.TrimSuffix(word, "[*]")))
 	}
-	s, err := b.status(ctx, needed)
+	var about []string
+	if !b.flags.NeedsFiles(ctx, b.c, ".", topCommand(b.cmd).Name()) {
+		about = needed.Of
+	}
+	s, err := b.status(ctx, needed, about...)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,8 @@ type Input struct {
 	State state.State
 	Now   time.Time
 	Seen  *observed.Fleet
+	// Only has the instances and hosts that the caller needs, or is nil. The list may lack what is about others.
+	Only map[spec.Address]bool
 	// IsFresh is set if Seen was made for this list. Otherwise its files may have been listed long ago.
 	IsFresh bool
 	Drift   *drift.Status // nil if no drift controller runs here
@@ -157,6 +159,8 @@ func Find(in Input) List {
 	})
 	return f.List
 }
+
+func (f *finder) omits(a spec.Address) bool { return f.Only != nil && !f.Only[a] }
 
 func keyOf[S ~string](kind Kind, subject S, detail string) Key {
 	return Key{kind, string(subject), detail}

@@ -30,6 +30,9 @@ func (f *finder) addGuests() {
 	st, worked, unsettled := f.State, f.worked, map[spec.Address]bool{}
 	losses := planner.FindDiskLosses(st, f.Seen)
 	for key, in := range st.Instances.All() {
+		if f.omits(in.Address) && f.omits(in.Host) {
+			continue
+		}
 		a, o := spec.Address(key), f.Seen.Hosts[in.Host]
 		if in.Phase == state.Frozen {
 			why := strings.ReplaceAll(in.Why, "; "+advise.Resolve(a), "")
@@ -64,6 +67,9 @@ func (f *finder) addGuests() {
 	}
 	for i := range st.Desired.Spec.Instances {
 		want := &st.Desired.Spec.Instances[i]
+		if f.omits(want.Address) {
+			continue
+		}
 		if _, placed := st.Instances.Get(string(want.Address)); placed || !f.shouldRun(want.Address) {
 			continue
 		}
@@ -127,7 +133,7 @@ func (f *finder) addDifferences(unsettled map[spec.Address]bool) {
 	for i := range st.Desired.Spec.Hosts {
 		host := st.Desired.Spec.Hosts[i].Address
 		o := f.Seen.Hosts[host]
-		if o == nil || !o.Reachable {
+		if o == nil || !o.Reachable || f.omits(host) {
 			f.leaveUndecided(host, Drift)
 			continue
 		}

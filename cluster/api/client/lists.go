@@ -78,7 +78,7 @@ func (c *Client) WithBackups(f wire.BackupFilter) *Client {
 	return &s
 }
 
-// About returns a client whose Status and Overview need only the guests that some words stand for, and their hosts.
+// About returns a client whose Status, Overview and ListInstances need only the guests that some words stand for, and their hosts.
 // They may get more. It shares its connections with c.
 func (c *Client) About(words ...string) *Client {
 	s, escaped := *c, make([]string, len(words))

@@ -78,6 +78,7 @@ func (h *Handler) listHosts(ctx context.Context, _ state.State, req *hostsInput)
 }
 
 type instancesInput struct {
+	AboutParams
 	ListParams
 	Host   string `query:"host" maxLength:"1024" doc:"only those on the host of this name or address"`
 	State  string `query:"state" maxLength:"64" doc:"only those in this state, such as running"`
@@ -87,7 +88,7 @@ type instancesInput struct {
 }
 
 func (h *Handler) listInstances(ctx context.Context, _ state.State, req *instancesInput) (wire.Instances, error) {
-	s, err := h.observeWithinBudget(ctx, req.about()...)
+	s, err := h.observeWithinBudget(ctx, append(req.about(), req.words()...)...)
 	if err != nil {
 		return wire.Instances{}, err
 	}

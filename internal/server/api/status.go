@@ -133,7 +133,7 @@ func (h *Handler) observeStatus(
 		return nil, err
 	}
 	st, in := from.st, h.AttentionInput(from.st, from.seen)
-	in.IsFresh = true
+	in.IsFresh, in.Only = true, from.focus.only()
 	if err := h.refreshGaps(ctx, &in, from.focus.neighbours(st)); err != nil {
 		return nil, err
 	}

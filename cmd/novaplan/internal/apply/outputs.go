@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/escape"
@@ -97,7 +97,11 @@ func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
 		if len(guests) == 0 {
 			return &wire.Status{}, nil
 		}
-		return a.p.Session.About(guests...).WithBackups(connect.NoBackups()).Status(ctx, wire.StatusRequest{})
+		found, err := a.p.Session.About(guests...).ListInstances(ctx, client.ListQuery{})
+		if err != nil {
+			return nil, err
+		}
+		return &wire.Status{Instances: found.Instances}, nil
 	}
 	if local := a.p.Session.Local; local != nil {
 		return local.Handler.FleetStatus(ctx, cmp.Or(a.ended, time.Now()))
