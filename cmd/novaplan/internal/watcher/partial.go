@@ -8,7 +8,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/plan"
-	plans "github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -124,7 +123,7 @@ func toPlannerPlan(p *wire.Plan) plan.Plan {
 		change.Reason.Code, change.Weakens, change.Details = c.Reason.Code, c.Weakens, c.Details
 		change.From, change.Anew, change.Overcommits = spec.Address(c.From), c.Anew, c.Overcommits
 		for _, a := range c.Attributes {
-			change.Attributes = append(change.Attributes, plans.AttributeChange(a))
+			change.Attributes = append(change.Attributes, plan.AttributeChange(a))
 		}
 		planned.Changes = append(planned.Changes, change)
 		if change.Action == plan.ActDiscard {
