@@ -29,6 +29,8 @@ func (c *Controller) narrowRequest(request *observe.Observer, needed []spec.Addr
 	if status, _ := c.DriftStatus(); status.HasPlan && request.Last != nil &&
 		!slices.ContainsFunc(request.Hosts, func(h *spec.Host) bool { return request.Last.Hosts[h.Address] == nil }) {
 		watched = request.Last
+		needed = slices.Concat(needed, formerHosts(c.rec.State(), watched, needed))
+		request.Needed = needed
 	}
 	request.Hosts = slices.DeleteFunc(slices.Clone(request.Hosts), func(h *spec.Host) bool {
 		if slices.Contains(needed, h.Address) {
@@ -38,6 +40,28 @@ func (c *Controller) narrowRequest(request *observe.Observer, needed []spec.Addr
 		return watched != nil || wasLate && time.Since(at.(time.Time)) < lateMemory
 	})
 	return watched
+}
+
+// formerHosts returns the other hosts on which the guests of some hosts were last seen. Just after a migration, its guest
+// would otherwise seem to run twice.
+func formerHosts(st state.State, last *observed.Fleet, hosts []spec.Address) (former []spec.Address) {
+	uuids := map[string]bool{}
+	for _, host := range hosts {
+		for _, a := range st.Residents(host) {
+			if in, ok := st.Instances.Get(string(a)); ok {
+				uuids[in.UUID] = true
+			}
+		}
+	}
+	for address, h := range last.Hosts {
+		for i := range h.Domains {
+			if uuids[h.Domains[i].UUID] {
+				former = append(former, address)
+				break
+			}
+		}
+	}
+	return former
 }
 
 // completeObservation returns an observation of some hosts with the others from watched, which may be nil. It notes

@@ -2,11 +2,13 @@ package reconcile_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -100,4 +102,40 @@ func TestStartKnowsThatTheGuestRunsElsewhere(t *testing.T) {
 			t.Errorf("%d operations, and the errors %v", len(p.Operations), p.Errors)
 		}
 	})
+}
+
+func TestGlanceJustAfterAMigration(t *testing.T) {
+	withWatchedFleet(t, 3, true, func(f *fleet) {
+		f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]"}}
+		defer f.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery})()
+		f.apply()
+		in, _ := f.vm(0)
+		seen, err := f.c.Glance(f.t.Context(), nil, in.Host)
+		f.must(err)
+		for address, h := range seen.Hosts {
+			has := slices.ContainsFunc(h.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID })
+			if has != (address == in.Host) {
+				t.Errorf("the guest is on %s; %s has its domain: %t", in.Host, address, has)
+			}
+		}
+	})
+}
+
+func TestPlansForSomeGuestsLeaveOthersToTheServer(t *testing.T) {
+	for served, want := range map[bool][]int{false: {1, 1, 1}, true: {0, 1, 1}} {
+		withWatchedFleet(t, 3, served, func(f *fleet) {
+			defer f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "Migrate", After: time.Minute})()
+			f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm[0]"}}
+			ids := f.approve()
+			op, _ := f.rec.State().Operations.Get(ids[0])
+			time.Sleep(time.Second)
+			for i, target := range []spec.Address{"instance.vm[1]", "instance.vm[0]", op.To} {
+				p, _, err := f.c.Plan(f.t.Context(), new(f.copySpec()), plan.Options{Target: []spec.Address{target}})
+				if f.must(err); len(p.Changes) != want[i] {
+					t.Errorf("served %t: the plan for %s has %d lines, want %d", served, target, len(p.Changes), want[i])
+				}
+			}
+			time.Sleep(time.Hour)
+		})
+	}
 }

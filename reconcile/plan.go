@@ -204,7 +204,8 @@ func (c *Controller) withIgnoredDrift(opts plan.Options) plan.Options {
 	if opts.LeaveHalted && drift.PolicyOf(settings, drift.Redefined) != state.DriftMend { // It is a watcher's plan.
 		opts.Leave = append(opts.Leave, plan.ReasonFoundChanged)
 	}
-	if _, opts.LeavesOthers = c.DriftStatus(); opts.LeavesOthers && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
+	_, opts.LeavesOthers = c.DriftStatus()
+	if opts.LeavesOthers && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
 		opts.Leave = append(opts.Leave, plan.ReasonBackup)
 	}
 	return opts

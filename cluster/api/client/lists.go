@@ -85,7 +85,8 @@ func (c *Client) About(words ...string) *Client {
 	for i, word := range words {
 		escaped[i] = url.QueryEscape(word)
 	}
-	if s.about = strings.Join(escaped, ","); len(s.about) > wire.MaxAboutHeader {
+	s.about = strings.Join(escaped, ",")
+	if len(s.about) > wire.MaxAboutHeader {
 		s.about = ""
 	}
 	return &s

@@ -137,7 +137,8 @@ func isShown(given *input.Given, op *state.Operation, address spec.Address) bool
 
 // isLeftToServer reports whether an approved operation goes on without the command, which is about other guests.
 func isLeftToServer(given *input.Given, holds input.Holds, op *state.Operation) bool {
-	if !given.Options.LeavesOthers {
+	isTarget := func(host spec.Address) bool { return host != "" && given.IsLimited() && given.Chooses(host) }
+	if !given.Options.LeavesOthers || isTarget(op.To) || isTarget(op.From) { // A drain waits for arrivals too.
 		return false
 	}
 	isOther := func(a spec.Address) bool { return given.PassesOver(a) || given.IsLimited() && holds.Lists(a) }

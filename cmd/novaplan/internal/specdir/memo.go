@@ -46,7 +46,8 @@ func Remember[T any](l *Loader, c *cli.Context, folder *lang.Folder, value T) {
 		}
 	}
 	for path, content := range folder.Reads() {
-		if m.Reads, sums[path] = append(m.Reads, path), watch.SumOf(content); content == nil {
+		m.Reads, sums[path] = append(m.Reads, path), watch.SumOf(content)
+		if content == nil {
 			sums[path] = watch.SumAt(path)
 		}
 	}
