@@ -42,8 +42,8 @@ func (c *Controller) narrowRequest(request *observe.Observer, needed []spec.Addr
 	return watched
 }
 
-// formerHosts returns the other hosts on which the guests of some hosts were last seen. Just after a migration, its guest
-// would otherwise seem to run twice.
+// formerHosts returns the other hosts on which the guests of some hosts were last seen. Just after a migration, its
+// guest would otherwise seem to run twice.
 func formerHosts(st state.State, last *observed.Fleet, hosts []spec.Address) (former []spec.Address) {
 	uuids := map[string]bool{}
 	for _, host := range hosts {
@@ -104,13 +104,7 @@ func findNearGuests(st state.State, desired *spec.Spec, opts plan.Options) (gues
 	named := opts.Target
 	if len(opts.Asks) > 0 {
 		named = nil
-	} else if desired == nil || st.Desired == nil || !slices.ContainsFunc(desired.Instances, func(want spec.Instance) bool {
-		if !slices.ContainsFunc(named, func(a spec.Address) bool { return a.Covers(want.Address) }) {
-			return false
-		}
-		was := st.Desired.Index.Instances[want.Address]
-		return was != nil && was.State != want.State
-	}) {
+	} else if !editsState(st, desired, named) {
 		return nil
 	}
 	for _, ask := range opts.Asks {
@@ -136,7 +130,18 @@ func findNearGuests(st state.State, desired *spec.Spec, opts plan.Options) (gues
 	return guests
 }
 
-// maxNearGuests is about as many as a host has. To ask every host for more is dearer than to observe them all.
+// editsState reports whether desired, which may be nil, gives one of the targets another state than the applied spec.
+func editsState(st state.State, desired *spec.Spec, targets []spec.Address) bool {
+	return desired != nil && st.Desired != nil && slices.ContainsFunc(desired.Instances, func(want spec.Instance) bool {
+		if !slices.ContainsFunc(targets, func(a spec.Address) bool { return a.Covers(want.Address) }) {
+			return false
+		}
+		was := st.Desired.Index.Instances[want.Address]
+		return was != nil && was.State != want.State
+	})
+}
+
+// maxNearGuests is about as many as a host has. Asking every host about more costs more than observing them all.
 const maxNearGuests = 20
 
 // isNearEnough reports whether a plan for guests needs nothing of the hosts that were not read for it, other than
@@ -151,6 +156,12 @@ func (c *Controller) isNearEnough(
 	})
 	if !isFinal || len(p.Unplaced) > 0 || len(opts.Asks) == 0 && !onlyPower {
 		return false
+	}
+	st := c.rec.State()
+	for i := range p.Operations { // A plan for a target doesn't hold the guests that are related to it.
+		if in, ok := st.Instances.Get(string(p.Operations[i].Instance)); ok && !slices.Contains(guests, in) {
+			guests = append(slices.Clip(guests), in)
+		}
 	}
 	var off []string
 	for _, in := range guests {

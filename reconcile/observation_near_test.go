@@ -49,7 +49,8 @@ func TestCommandsCallOnlyTheirHosts(t *testing.T) {
 				a.Instance = in.Address
 				before := f.world.Calls()
 				if p := f.planAsk(a); len(p.Operations) == 0 || len(p.Errors)+len(p.LeftOut) > 0 {
-					t.Errorf("%s: %d operations, errors %v, left out %v", a.Action, len(p.Operations), p.Errors, p.LeftOut)
+					t.Errorf("%s: %d operations, errors %v, left out %v",
+						a.Action, len(p.Operations), p.Errors, p.LeftOut)
 				}
 				calls[hosts] = f.world.Calls() - before
 			})
@@ -76,7 +77,8 @@ func TestCommandsDoNotWaitForOtherHosts(t *testing.T) {
 			_, err = f.c.Glance(f.t.Context(), nil, in.Host)
 			if f.must(err); time.Since(began) > 3*time.Second || len(p.Operations) != 1 ||
 				f.lastOperation(state.Reboot).Phase != state.Done {
-				t.Errorf("served %t: it took %s, and the stop has %d operations", served, time.Since(began), len(p.Operations))
+				t.Errorf("served %t: it took %s, and the stop has %d operations",
+					served, time.Since(began), len(p.Operations))
 			}
 		})
 	}
@@ -86,14 +88,16 @@ func TestCommandsDoNotWaitForOtherHosts(t *testing.T) {
 func TestStartKnowsThatTheGuestRunsElsewhere(t *testing.T) {
 	withWatchedFleet(t, 3, true, func(f *fleet) {
 		in, host := f.vm(0)
-		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: in.Address, Record: true}}}))
+		stop := plan.Ask{Action: plan.AskStop, Instance: in.Address, Record: true}
+		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{stop}}))
 		time.Sleep(time.Minute)
 		start := plan.Ask{Action: plan.AskStart, Instance: in.Address}
 		before := f.world.Calls()
 		f.planAsk(plan.Ask{Action: plan.AskReboot, Instance: "instance.vm[1]"})
 		ofOneHost := f.world.Calls() - before
 		if p := f.planAsk(start); len(p.Operations) != 1 || f.world.Calls()-before > 2*ofOneHost+2 {
-			t.Errorf("%d operations, and %d calls; one host takes %d", len(p.Operations), f.world.Calls()-before-ofOneHost, ofOneHost)
+			t.Errorf("%d operations, and %d calls; one host takes %d",
+				len(p.Operations), f.world.Calls()-before-ofOneHost, ofOneHost)
 		}
 		other := f.openHost(host%3 + 1)
 		f.must(other.DefineDomain(f.t.Context(), f.definitionOf(in.UUID)))
