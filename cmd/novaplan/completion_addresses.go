@@ -132,7 +132,7 @@ func (x *completer) load(cmd *cobra.Command, dir string) folderNames {
 	}
 	names := namesIn(folder.Spec)
 	if !diags.HasErrors() && len(folder.Spec.Instances) >= rememberedInstances {
-		specdir.Remember(&loader, x.c, folder, names)
+		specdir.Remember(loader.FingerprintOf(x.c, folder), names)
 	}
 	return names
 }

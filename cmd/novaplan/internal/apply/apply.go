@@ -152,7 +152,7 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 		return a.handleStale(ctx, r.Stale)
 	}
 	if a.p.IsWhole() || a.opts.editsRevision > 0 && a.opts.editsRevision == plan.Base {
-		a.p.NoteApplied(ctx, a.c, &a.opts.Source, a.revision)
+		a.p.NoteApplied(ctx, a.revision)
 	}
 	for i := range plan.Changes {
 		if ch := &plan.Changes[i]; a.opts.editOnly && ch.Action == a.command {

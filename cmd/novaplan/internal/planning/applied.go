@@ -44,13 +44,13 @@ func (p *Proposal) IsWhole() bool {
 		o.Roll == nil && o.Rebalance == nil && o.RestoreAll == nil
 }
 
-// NoteApplied remembers that a revision has the spec of the proposal's folder, which s has evaluated.
-func (p *Proposal) NoteApplied(ctx context.Context, c *cli.Context, s *Source, revision uint64) {
-	if p.Location.Server == nil || p.Folder == nil || p.Saved {
+// NoteApplied remembers that a revision has the spec of the proposal's folder.
+func (p *Proposal) NoteApplied(ctx context.Context, revision uint64) {
+	if p.Folder == nil || p.fingerprint.Digest == "" {
 		return
 	}
 	if r := findInForce(ctx, p.Session, revision); r != nil {
-		specdir.Remember(&s.Loader, c, p.Folder, specdir.Applied{
+		specdir.Remember(p.fingerprint, specdir.Applied{
 			Stack:   specdir.Stack{Name: p.Folder.Spec.Stack, Hostless: p.Folder.Spec.Tenant},
 			Cluster: p.Session.Peer.Cluster, Revision: revision, At: r.At,
 		})

@@ -30,8 +30,10 @@ func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpos
 		return nil, err
 	}
 	err = p.PlanAndCheck(ctx, c, opts.ToWire(), purpose)
-	if err == nil && p.IsWhole() && p.Plan.Empty() && !p.Plan.Blocked() {
-		p.NoteApplied(ctx, c, &opts.Source, p.Plan.Base)
+	// A plan is empty too if it has to leave the edited guests as they are.
+	if err == nil && p.IsWhole() && p.Plan.Empty() && !p.Plan.Blocked() &&
+		len(p.Plan.LeftOut)+len(p.Plan.LeftAsTheyAre()) == 0 {
+		p.NoteApplied(ctx, p.Plan.Base)
 	}
 	return p, err
 }
@@ -48,6 +50,9 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	p := &Proposal{
 		Folder: folder, Spec: folder.Spec, Location: connect.LocateSpec(c, dir, folder.Spec, opts.Simulate, command),
 		Inputs: specdir.InputsOf(folder),
+	}
+	if p.Location.Server != nil {
+		p.fingerprint = opts.FingerprintOf(c, folder)
 	}
 	id := NewIdentifier(c, p.Location, nil)
 	switch command {

@@ -40,6 +40,8 @@ type Proposal struct {
 
 	Inputs specdir.Inputs // of the files; empty for a saved plan
 
+	fingerprint specdir.Fingerprint // of the files, if a server has the record
+
 	// ReviewCheckout sets these. A watcher sets Checkout itself.
 	Checkout *specdir.Checkout
 	Standing specdir.Standing

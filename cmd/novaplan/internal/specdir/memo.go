@@ -21,11 +21,17 @@ import (
 // The evaluation of a large folder takes seconds, and its digest a millisecond. So a command about one guest recalls
 // what an earlier command has found out, for as long as the files and variables are the same.
 
-// memo is a file in the user's cache.
-type memo[T any] struct {
+// Fingerprint identifies the files and variables of an evaluation. Nothing is remembered under the zero value.
+type Fingerprint struct {
 	Digest string   `json:"digest"`
 	Reads  []string `json:"reads,omitempty"`
-	Value  T        `json:"value"`
+	dir    string
+}
+
+// memo is a file in the user's cache.
+type memo[T any] struct {
+	Fingerprint
+	Value T `json:"value"`
 }
 
 // Applied says which revision a folder's spec is.
@@ -36,24 +42,34 @@ type Applied struct {
 	At       time.Time `json:"at"` // A restored record gives its numbers out again.
 }
 
-// Remember keeps a value that follows from a folder which l has evaluated. There is one for each type. If it can't be
-// kept, a later command only takes longer.
-func Remember[T any](l *Loader, c *cli.Context, folder *lang.Folder, value T) {
-	m, sums := memo[T]{Value: value}, map[string]watch.Sum{}
+// FingerprintOf returns the fingerprint of a folder that l has just evaluated. It lists folders as they are now, so a
+// later call would count a file that the evaluation hasn't seen.
+func (l *Loader) FingerprintOf(c *cli.Context, folder *lang.Folder) Fingerprint {
+	if len(l.VarFiles)+len(folder.GitModules()) > 0 { // Such a file may be a pipe, and a branch moves unnoticed.
+		return Fingerprint{}
+	}
+	f, sums := Fingerprint{dir: folder.Dir}, map[string]watch.Sum{}
 	for name, content := range folder.Saved() {
 		if name == filepath.Base(name) {
 			sums[name] = watch.SumOf(content)
 		}
 	}
 	for path, content := range folder.Reads() {
-		m.Reads, sums[path] = append(m.Reads, path), watch.SumOf(content)
+		f.Reads, sums[path] = append(f.Reads, path), watch.SumOf(content)
 		if content == nil {
 			sums[path] = watch.SumAt(path)
 		}
 	}
-	m.Digest = l.digest(c, sums)
-	file := memoFile[T](l, folder.Dir)
-	if data, err := json.Marshal(m); err == nil && file != "" && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
+	f.Digest = l.digest(c, sums)
+	return f
+}
+
+// Remember keeps a value that follows from an evaluation. A folder has one for each type. If it can't be kept, a later
+// command only takes longer.
+func Remember[T any](f Fingerprint, value T) {
+	file := memoFile[T](f.dir)
+	data, err := json.Marshal(memo[T]{f, value})
+	if err == nil && f.Digest != "" && file != "" && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
 		_ = os.WriteFile(file, data, 0o600) // A reader takes half a file for none.
 	}
 }
@@ -61,8 +77,8 @@ func Remember[T any](l *Loader, c *cli.Context, folder *lang.Folder, value T) {
 // Recall returns what Remember has kept, if the folder would be evaluated as it was then.
 func Recall[T any](l *Loader, c *cli.Context, dir string) (value T, ok bool) {
 	var m memo[T]
-	data, err := os.ReadFile(memoFile[T](l, dir))
-	if err != nil || json.Unmarshal(data, &m) != nil || len(l.Overlay) > 0 {
+	data, err := os.ReadFile(memoFile[T](dir))
+	if err != nil || json.Unmarshal(data, &m) != nil || len(l.Overlay)+len(l.VarFiles) > 0 {
 		return value, false
 	}
 	files, _ := os.ReadDir(dir) // Without them the digest differs.
@@ -93,11 +109,11 @@ func (l *Loader) digest(c *cli.Context, sums map[string]watch.Sum) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// memoFile returns the file of a folder's memo, or "" if it can have none. A file of variables may be a pipe.
-func memoFile[T any](l *Loader, dir string) string {
+// memoFile returns the file of a folder's memo, or "" if it can have none.
+func memoFile[T any](dir string) string {
 	cache, noCache := os.UserCacheDir()
 	dir, err := filepath.Abs(dir)
-	if noCache != nil || err != nil || len(l.VarFiles) > 0 {
+	if noCache != nil || err != nil {
 		return ""
 	}
 	name := sha256.Sum256([]byte(reflect.TypeFor[T]().String() + " " + dir))
