@@ -143,8 +143,11 @@ func (x *statusCommand) fetch(ctx context.Context, dir string) (*wire.Status, er
 	}
 	defer p.Session.Close()
 	defer p.Session.ShowWait("look at the hosts")()
-	s, err := p.Session.About(x.filter.about()...).WithBackups(x.neededBackups()).Status(ctx,
-		wire.StatusRequest{Spec: p.Request.Spec})
+	asked := p.Session.WithBackups(x.neededBackups())
+	if len(p.Spec.Moved) == 0 { // The record may have a guest under another address and name than the files.
+		asked = asked.About(x.filter.about()...)
+	}
+	s, err := asked.Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
 	if err != nil || !x.withUsage && x.format != "wide" {
 		return s, err
 	}
