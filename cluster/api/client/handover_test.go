@@ -71,8 +71,10 @@ func TestRequestsOfAnApplyOutlastALostAnswer(t *testing.T) {
 		c.remote = true
 		defer c.Close()
 		_, err := c.Plan(t.Context(), wire.PlanRequest{})
-		err = errors.Join(err, c.Apply(t.Context(), wire.ApplyRequest{Request: "r1"}, func(wire.Event) error { return nil }))
-		if want := []string{"/v1/plan ", "/v1/plan ", "/v1/apply r1", "/v1/apply r1"}; err != nil || !slices.Equal(keys, want) {
+		ignore := func(wire.Event) error { return nil }
+		err = errors.Join(err, c.Apply(t.Context(), wire.ApplyRequest{Request: "r1"}, ignore))
+		want := []string{"/v1/plan ", "/v1/plan ", "/v1/apply r1", "/v1/apply r1"}
+		if err != nil || !slices.Equal(keys, want) {
 			t.Errorf("got %q, want %q: %v", keys, want, err)
 		}
 	})

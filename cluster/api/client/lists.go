@@ -78,8 +78,8 @@ func (c *Client) WithBackups(f wire.BackupFilter) *Client {
 	return &s
 }
 
-// About returns a client whose Status, Overview and ListInstances need only the guests that some words stand for, and their hosts.
-// They may get more. It shares its connections with c.
+// About returns a client whose Status, Overview and ListInstances need only the guests that some words stand for, and
+// their hosts. They may get more. It shares its connections with c.
 func (c *Client) About(words ...string) *Client {
 	s, escaped := *c, make([]string, len(words))
 	for i, word := range words {

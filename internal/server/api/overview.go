@@ -55,6 +55,9 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 			return nil, &wire.Error{Code: wire.CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
 		}
 		if f := findFocus(c.scope, st, convert.SpecInForce(st), req.words()); f != nil && req.Since == "" {
+			if err := reserveRows(ctx, len(f.has)); err != nil { // A pattern may stand for the whole fleet.
+				return nil, err
+			}
 			seen := cmp.Or(h.LastObservation(), &observed.Fleet{})
 			s := h.buildStatus(c.scope, st, convert.SpecInForce(st), observation{seen: seen, focus: f}, nil)
 			o := overview.FromStatus(s, c.scope.Narrow(st))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -62,8 +63,8 @@ func (h *Handler) registerStatusRoutes() {
 // addresses the record lacks.
 func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Status, error) {
 	if seen, st := h.LastObservation(), h.Planner.State(); seen != nil && seen.At.After(since) {
-		reported := h.queryGuestAddresses(ctx, hasAssignedAddresses)()
-		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), observation{seen: seen, reported: reported}, nil), nil
+		from := observation{seen: seen, reported: h.queryGuestAddresses(ctx, hasAssignedAddresses)()}
+		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), from, nil), nil
 	}
 	s, _, err := h.observeFleet(ctx, nil, nil)
 	if err != nil {
@@ -121,7 +122,7 @@ func (h *Handler) look(ctx context.Context, desired *spec.Spec, f *focus) (from 
 	guests := h.queryGuestAddresses(ctx, skip)
 	from.seen, err = h.glance(ctx, desired, hosts)
 	from.reported = guests()
-	return from, err
+	return from, cmp.Or(err, ctx.Err()) // Other callers must not share addresses that were cut short.
 }
 
 // observeStatus is observeFleet with what needs attention, which takes a plan.

@@ -40,6 +40,14 @@ func TestPlanKeepsARequestedAddress(t *testing.T) {
 	}
 }
 
+func TestATenantLearnsHowManyOfItsGuestsWereOmitted(t *testing.T) {
+	status := &wire.Status{Omitted: 3}
+	Scope{}.confineStatus(func(text string) string { return text }, status)
+	if status.Omitted != 3 {
+		t.Errorf("omitted is %d, want 3", status.Omitted)
+	}
+}
+
 func TestPlanHidesHosts(t *testing.T) {
 	p := &wire.Plan{
 		Hosts:    []wire.PlanHost{{Name: "a", Error: "secret"}},

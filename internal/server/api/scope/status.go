@@ -46,7 +46,7 @@ func (s Scope) confineStatus(redact func(string) string, status *wire.Status) {
 		Revision: all.Revision, AppliedAt: all.AppliedAt, AppliedBy: all.AppliedBy, Owner: all.Owner,
 		Hosts: all.Hosts, Instances: all.Instances, Pending: all.Pending, Waiting: all.Waiting, Trash: all.Trash,
 		Snapshots: all.Snapshots, Backups: all.Backups, BackupProblems: all.BackupProblems, Volumes: all.Volumes,
-		NextBackups: all.NextBackups,
+		NextBackups: all.NextBackups, Omitted: all.Omitted,
 	}
 	for i := range status.Backups {
 		b := &status.Backups[i]
