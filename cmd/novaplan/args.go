@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/names"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -158,10 +161,16 @@ func noteStackOf(c *cli.Context, asks []wire.Ask) {
 }
 
 // suggestAddress adds the most similar instance address to a "not found" error.
-func suggestAddress(err error, address string, s *spec.Spec) error {
-	e := new(wire.Error)
+func suggestAddress(
+	ctx context.Context, c *cli.Context, p *planning.Proposal, source *planning.Source, address string, err error,
+) error {
+	e, s := new(wire.Error), p.Spec
 	if !errors.As(err, &e) || e.Code != wire.CodeNotFound {
 		return err
+	}
+	if p.Folder == nil && specdir.HasSpec(p.Location.Dir) && !p.Location.IsOtherStack(ctx) { // It wasn't needed so far.
+		_, files, _ := source.EvaluateInChild(ctx, c, p.Location.Dir)
+		s = cmp.Or(files, s)
 	}
 	address = string(spec.Address(address).In(s.TenantName()))
 	typos := func(in spec.Instance) int {

@@ -97,11 +97,11 @@ func runConsole(ctx context.Context, c *cli.Context, address, dir string, flags 
 	defer p.Session.Close()
 	address = p.Session.Qualify(address)
 	if flags.wantsDisplay() {
-		return newDisplayProxy(p, address, flags).Serve(ctx, c)
+		return newDisplayProxy(c, p, address, flags).Serve(ctx, c)
 	}
 	port, err := p.Session.Console(ctx, address, flags.force, flags.back)
 	if err != nil {
-		return suggestAddress(err, address, p.Spec)
+		return suggestAddress(ctx, c, p, &flags.Source, address, err)
 	}
 	defer port.Close()
 	if flags.log {
@@ -110,7 +110,7 @@ func runConsole(ctx context.Context, c *cli.Context, address, dir string, flags 
 	return console.Attach(c, address, port)
 }
 
-func newDisplayProxy(p *planning.Proposal, address string, flags *consoleFlags) console.Proxy {
+func newDisplayProxy(c *cli.Context, p *planning.Proposal, address string, flags *consoleFlags) console.Proxy {
 	protocol, dial := console.VNC(), p.Session.Display
 	if flags.spice {
 		protocol, dial = console.SPICE(), p.Session.SPICE
@@ -120,7 +120,7 @@ func newDisplayProxy(p *planning.Proposal, address string, flags *consoleFlags) 
 		Dial: func(ctx context.Context) (io.ReadWriteCloser, string, error) {
 			stream, others, err := dial(ctx, address)
 			if err != nil {
-				err = suggestAddress(err, address, p.Spec)
+				err = suggestAddress(ctx, c, p, &flags.Source, address, err)
 			}
 			return stream, others, err
 		},

@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 )
 
 func newExplain(c *cli.Context) *cobra.Command {
@@ -54,13 +53,8 @@ what it would choose now.` + nameHelp,
 			defer p.Session.Close()
 			address := p.Session.Qualify(string(found))
 			e, err := p.Session.Explain(cmd.Context(), wire.ExplainRequest{Spec: p.Request.Spec, Address: address})
-			if err != nil && p.Folder == nil && specdir.HasSpec(p.Location.Dir) {
-				if _, files, _ := flags.EvaluateInChild(cmd.Context(), c, p.Location.Dir); files != nil {
-					p.Spec = files
-				}
-			}
 			if err != nil {
-				return suggestAddress(err, address, p.Spec)
+				return suggestAddress(cmd.Context(), c, p, &flags, address, err)
 			}
 			if format == "json" {
 				return render.WriteJSON(c.Out, e)

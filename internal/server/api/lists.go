@@ -67,7 +67,11 @@ type hostsInput struct {
 }
 
 func (h *Handler) listHosts(ctx context.Context, _ state.State, req *hostsInput) (wire.Hosts, error) {
-	s, err := h.observeWithinBudget(ctx, req.about()...)
+	about := req.about()
+	if scopeOf(ctx).Confined { // Its words stand only for guests.
+		about = nil
+	}
+	s, err := h.observeWithinBudget(ctx, about...)
 	if err != nil {
 		return wire.Hosts{}, err
 	}

@@ -24,6 +24,10 @@ func Folder(ctx context.Context, c *cli.Context, dir string, opts *Options, comm
 	if err != nil {
 		return err
 	}
+	if unedited := opts.Source; opts.editOnly && !opts.drains { // Only now, so that no file changes unnoticed.
+		unedited.Overlay = nil
+		opts.editsRevision = unedited.AppliedRevision(ctx, c, dir)
+	}
 	opts.NoteTargets(c)
 	p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
 		reconcile.Options{Parallelism: opts.Parallelism})

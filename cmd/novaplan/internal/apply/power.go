@@ -54,7 +54,6 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 	if err != nil {
 		return err
 	}
-	targeted.editsRevision = opts.AppliedRevision(ctx, c, dir)
 	preview := previewEvent(ctx, c, dir, opts, command)
 	if !targeted.hasEdits() && !needsFolder(preview) {
 		return Recorded(ctx, c, dir, wire.From{}, opts, command)
