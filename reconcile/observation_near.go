@@ -196,9 +196,10 @@ func (c *Controller) isNowhereElse(ctx context.Context, uuids []string, seen *ob
 		last := seen.Hosts[block.Address]
 		switch {
 		case slices.Contains(seen.Fresh, block.Address):
-		case last == nil:
+		case last != nil && !last.Reachable && st.ModeOf(block) == spec.ModeFenced:
+		case last == nil, !last.Reachable:
 			inDoubt.Store(true)
-		case !last.Reachable && st.ModeOf(block) == spec.ModeFenced:
+			cancel()
 		default:
 			asking.Go(func() {
 				host, err := c.hosts.Connect(ctx, block)

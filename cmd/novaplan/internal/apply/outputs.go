@@ -84,7 +84,7 @@ func (a *applier) otherFolder() string {
 
 // isAboutFewGuests reports whether the command prints only what concerns the guests that it has named.
 func (a *applier) isAboutFewGuests() bool {
-	return !a.opts.JSON && a.command != "drain" && (a.opts.editOnly || a.p.Folder == nil && len(a.opts.Asks) > 0)
+	return !a.opts.JSON && (a.command == "start" || a.command == "stop" || a.p.Folder == nil && len(a.opts.Asks) > 0)
 }
 
 // fetchStatus returns the status of the guests that the outputs need. For a whole fleet it calls a local controller
