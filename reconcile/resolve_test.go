@@ -157,7 +157,7 @@ func (r dyingRecord) Propose(ctx context.Context, c state.Command) (state.Result
 func TestInterruptedResolveIsRepeated(t *testing.T) {
 	tier.Of(t, tier.CI)
 	faults := map[string]func(*fleet){}
-	for _, method := range strings.Fields("DestroyDomain DefineDomain UndefineDomain SetStamp MirrorDisk PivotDisk " +
+	for method := range strings.FieldsSeq("DestroyDomain DefineDomain UndefineDomain SetStamp MirrorDisk PivotDisk " +
 		"CopyDisk RepointDisks") {
 		for _, kind := range []sim.FaultKind{sim.Drop, sim.Lose} {
 			faults[fmt.Sprint(kind, " ", method)] = func(f *fleet) { f.world.Inject(sim.Fault{Kind: kind, Method: method}) }

@@ -105,8 +105,7 @@ func decodeCommand(data []byte, decodeBody func([]byte) (envelope, error)) (Entr
 // decode unmarshals CBOR whose checksum was verified, so an unknown field means a newer writer.
 func decode(data []byte, v any) error {
 	err := decoder.Unmarshal(data, v)
-	var unknown *cbor.UnknownFieldError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[*cbor.UnknownFieldError](err); ok {
 		if e := findUnknownField(data, reflect.TypeOf(v), ""); e != nil {
 			return e
 		}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"maps"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -70,8 +71,6 @@ func (st State) Allocated() (hosts map[spec.Address]Usage, pools map[string]int6
 	for address, h := range st.Hosts.All() {
 		hosts[spec.Address(address)] = h.Used
 	}
-	for key, mib := range st.index.poolUsage.All() {
-		pools[key] = mib
-	}
+	maps.Insert(pools, st.index.poolUsage.All())
 	return hosts, pools
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,10 +22,8 @@ type Survey struct {
 }
 
 func (t *transition) survey(c *Survey) *Refusal {
-	for _, a := range c.Unread {
-		if a == "" {
-			return refuse(Invalid, "a survey of no host")
-		}
+	if slices.Contains(c.Unread, "") {
+		return refuse(Invalid, "a survey of no host")
 	}
 	t.addSurveyEvent(c, t.markUnread(c.Unread), "nobody has read yet what is on %s")
 	t.addSurveyEvent(c, t.markRead(c.Read), "what is on %s was read")

@@ -20,7 +20,7 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"

@@ -80,7 +80,7 @@ func newSSH(c *cli.Context) *cobra.Command {
 	}
 	passSwitch("tty", "t", "give the command a terminal")
 	flags.BoolVarP(&x.Quiet, "quiet", "q", false, "print none of ssh's messages, and none about the wait")
-	for _, letter := range strings.Split("46ACKNTXYafgknsvxDFRWbcm", "") {
+	for letter := range strings.SplitSeq("46ACKNTXYafgknsvxDFRWbcm", "") {
 		if name := "ssh-" + letter; strings.Contains("DFRWbcm", letter) {
 			passOn(name, letter, "")
 		} else {

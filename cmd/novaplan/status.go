@@ -76,8 +76,7 @@ func (x *statusCommand) run(cmd *cobra.Command, args []string) error {
 	c.Guests = x.filter.Guests
 	s, err := x.fetch(ctx, dir)
 	at := x.flags.Locate(c, dir, "status")
-	var refused cli.ExitCode
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[cli.ExitCode](err); ok {
 		return x.showApplied(ctx, at, refused)
 	}
 	if err != nil {

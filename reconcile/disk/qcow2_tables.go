@@ -39,7 +39,7 @@ func (t *tableChecker) walk(at, entries uint64) error {
 	}
 	cluster := uint64(1) << t.clusterBits
 	read := uint64(0)
-	for i := uint64(0); i < entries; i++ {
+	for i := range entries {
 		l2 := binary.BigEndian.Uint64(l1[i*8:]) & qcow2.OffsetMask
 		if l2 == 0 {
 			continue

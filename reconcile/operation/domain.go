@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -94,10 +95,8 @@ func hasPower(powers ...hypervisor.Power) func(context.Context, *Runner) (bool, 
 		if err != nil {
 			return false, err
 		}
-		for _, p := range powers {
-			if d.Power == p {
-				return true, nil
-			}
+		if slices.Contains(powers, d.Power) {
+			return true, nil
 		}
 		return false, nil
 	}

@@ -71,7 +71,7 @@ func wrapText(text string, width int) string {
 		return text
 	}
 	var out []string
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		current := ""
 		for _, word := range advise.Fields(line) {
 			if current != "" && ansi.StringWidth(current)+1+ansi.StringWidth(word) > width {

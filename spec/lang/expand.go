@@ -200,9 +200,7 @@ func (ev *evaluator) expandNested(it *blockItem, sc scope, add func(scope)) {
 		}
 		inner := sc
 		inner.iterators = map[string]cty.Value{}
-		for k, d := range sc.iterators {
-			inner.iterators[k] = d
-		}
+		maps.Copy(inner.iterators, sc.iterators)
 		inner.iterators[it.dynamic.iterator] = cty.ObjectVal(map[string]cty.Value{"key": key, "value": val})
 		if it.labelExpr != nil && !ev.dynamicLabel(it, &inner) {
 			return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -181,9 +182,7 @@ func (ev *evaluator) saveRoots(o *output, roots map[string]map[string]cty.Value)
 		if roots[name] == nil {
 			roots[name] = map[string]cty.Value{}
 		}
-		for attr, v := range attrs {
-			roots[name][attr] = v
-		}
+		maps.Copy(roots[name], attrs)
 	}
 	return true
 }

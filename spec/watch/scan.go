@@ -187,8 +187,7 @@ func (ds *diskScanner) fingerprint(included []string) string {
 
 // errorText returns the text of err without the path and the system call, which may vary although nothing changed.
 func errorText(err error) string {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		return path.Err.Error()
 	}
 	return err.Error()

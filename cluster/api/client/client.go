@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -179,9 +180,7 @@ func (c *Client) send(
 		query.Set("stale", "true")
 		req.URL.RawQuery = query.Encode()
 	}
-	for name, values := range header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, header)
 	if len(data) > 0 && req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
@@ -231,8 +230,7 @@ func (c *Client) withAddress(base string, err error) error {
 
 // preferAPIError returns the first wire.Error among joined errors, so that its details are shown, and otherwise err.
 func preferAPIError(err error) error {
-	var e *wire.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*wire.Error](err); ok {
 		return e
 	}
 	return err

@@ -22,7 +22,7 @@ func (in *Instance) AddressesOn(nics []NIC) (all []GuestAddress) {
 				agentHas6 = agentHas6 || a.From == "agent" && ip.Is6()
 			}
 		}
-		for _, ip := range strings.Fields(n.IP + " " + n.IPv6 + " " + n.ExtraIPs) {
+		for ip := range strings.FieldsSeq(n.IP + " " + n.IPv6 + " " + n.ExtraIPs) {
 			switch a := (GuestAddress{IP: ip, MAC: n.MAC}); {
 			case slices.Contains(has, ip):
 				assigned = append(assigned, a)

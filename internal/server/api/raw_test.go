@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -30,9 +31,7 @@ func (h *fixture) raw(role state.Role, method, path string, body any, header htt
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	for name, values := range header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, header)
 	req.Header.Set("Authorization", "Bearer "+h.tokens[role])
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {

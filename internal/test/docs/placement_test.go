@@ -26,7 +26,7 @@ func TestPlacementTables(t *testing.T) {
 		}
 		table, _, _ = strings.Cut(table, "\n\n")
 		documented := map[string]bool{}
-		for _, row := range strings.Split(table, "\n") {
+		for row := range strings.SplitSeq(table, "\n") {
 			first, _, _ := strings.Cut(strings.TrimPrefix(row, "|"), "|")
 			for _, name := range regexp.MustCompile("`([a-z_]+)`").FindAllStringSubmatch(first, -1) {
 				documented[name[1]] = true

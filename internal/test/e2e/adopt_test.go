@@ -132,7 +132,7 @@ func (f *fleet) definitions() map[string][]string {
 	ours := regexp.MustCompile(`<np:stamp [^>]*/>|</?metadata>|<controller [^>]*'pci-root'/>`)
 	for _, h := range f.lab.Hosts {
 		var dumps []string
-		for _, name := range strings.Fields(f.lab.Virsh(h.Name, "list", "--all", "--name")) {
+		for name := range strings.FieldsSeq(f.lab.Virsh(h.Name, "list", "--all", "--name")) {
 			dumps = append(dumps, "dumpxml --inactive --security-info "+name)
 		}
 		if len(dumps) == 0 {

@@ -217,7 +217,7 @@ func TestReleasesTalkInPrivate(t *testing.T) {
 	f.apply()
 	f.writeTo(privateGuest, 1, "write -P 0xd5 0 2M")
 	for _, kind := range [][]string{nil, {"-cold"}} {
-		for _, to := range strings.Fields("kvm2 kvm3 kvm1 kvm3 kvm2 kvm1") {
+		for to := range strings.FieldsSeq("kvm2 kvm3 kvm1 kvm3 kvm2 kvm1") {
 			f.sendsInPrivate(fmt.Sprint("the move to ", to, kind), to, f.migrator(append(kind, "-to", to)...))
 		}
 	}

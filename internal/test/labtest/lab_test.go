@@ -296,7 +296,7 @@ func qemuPIDs(t *testing.T, lab *Lab) string {
 		return "" // the namespace is gone, and so is all that ran in it
 	}
 	var found []string
-	for _, pid := range strings.Fields(string(out)) {
+	for pid := range strings.FieldsSeq(string(out)) {
 		if exe, err := os.Readlink("/proc/" + pid + "/exe"); err == nil && strings.Contains(exe, "qemu-system") {
 			found = append(found, pid)
 		}

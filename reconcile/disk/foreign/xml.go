@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -78,10 +79,8 @@ func (n *node) attr(name string) string {
 // value returns the text of the first child with one of the names, or "".
 func (n *node) value(names ...string) string {
 	for _, child := range n.children {
-		for _, name := range names {
-			if child.name == name {
-				return strings.TrimSpace(string(child.text))
-			}
+		if slices.Contains(names, child.name) {
+			return strings.TrimSpace(string(child.text))
 		}
 	}
 	return ""

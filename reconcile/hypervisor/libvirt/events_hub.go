@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -69,10 +70,8 @@ type subscriber struct {
 func (s *subscriber) add(event hypervisor.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, waiting := range s.pending {
-		if waiting == event {
-			return
-		}
+	if slices.Contains(s.pending, event) {
+		return
 	}
 	s.pending = append(s.pending, event)
 	select {

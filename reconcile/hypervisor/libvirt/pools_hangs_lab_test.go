@@ -23,7 +23,7 @@ import (
 func signalShare(t *testing.T, host labtest.Host, signal syscall.Signal) {
 	pids, err := exec.Command("ip", "netns", "pids", host.Netns).Output()
 	must(t, err)
-	for _, text := range strings.Fields(string(pids)) {
+	for text := range strings.FieldsSeq(string(pids)) {
 		if name, _ := os.ReadFile("/proc/" + text + "/comm"); string(name) == "bindfs\n" {
 			pid, _ := strconv.Atoi(text)
 			must(t, syscall.Kill(pid, signal))

@@ -113,9 +113,7 @@ func cloneDefinition(def hypervisor.Definition) hypervisor.Definition {
 	def.Patch, def.Patched = slices.Clone(def.Patch), slices.Clone(def.Patched)
 	if def.Properties != nil {
 		properties := make(map[string]string, len(def.Properties))
-		for k, v := range def.Properties {
-			properties[k] = v
-		}
+		maps.Copy(properties, def.Properties)
 		def.Properties = properties
 	}
 	return def

@@ -61,8 +61,7 @@ func All(ctx context.Context, rec Record, commands []state.Command) error {
 
 // RefusalOf returns the refusal that err wraps, or nil.
 func RefusalOf(err error) *state.Refusal {
-	var refused *state.Refusal
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*state.Refusal](err); ok {
 		return refused
 	}
 	return nil

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,12 +42,7 @@ var pages = []page{{"live", state.Live, false}, {"landed", state.Live, true}, {"
 func checkCell(t *testing.T, page page, source, dest operation.EndState, verdict operation.Verdict) {
 	t.Helper()
 	is := func(s operation.EndState, any ...operation.EndState) bool {
-		for _, a := range any {
-			if s == a {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(any, s)
 	}
 	bad := func(why string) {
 		t.Errorf("%s, source %s, destination %s: %s, but %s", page.name, source, dest, verdict, why)

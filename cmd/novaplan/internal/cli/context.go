@@ -100,8 +100,7 @@ func (c *Context) PrintError(err error) {
 		return
 	}
 	c.Notef("%s %s", c.Palette(c.Err).Bad("Error:"), strings.TrimSpace(err.Error()))
-	var detailed *wire.Error
-	if errors.As(err, &detailed) {
+	if detailed, ok := errors.AsType[*wire.Error](err); ok {
 		for _, d := range detailed.Detail {
 			c.Notef("  %s", strings.ReplaceAll(d, "\n", "\n  "))
 		}

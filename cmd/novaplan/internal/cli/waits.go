@@ -15,7 +15,7 @@ func (c *Context) SetHostTimeouts(flag string) error {
 	const variable = "NOVAPLAN_HOST_TIMEOUTS"
 	c.HasTimeoutsFlag = flag != ""
 	for _, source := range []struct{ name, list string }{{variable, c.Getenv(variable)}, {"-host-timeouts", flag}} {
-		for _, item := range strings.Fields(strings.ReplaceAll(source.list, ",", " ")) {
+		for item := range strings.FieldsSeq(strings.ReplaceAll(source.list, ",", " ")) {
 			stage, duration, ok := strings.Cut(item, "=")
 			if !ok {
 				return fmt.Errorf("%s: %q: want a list such as connect=1m,read=2m,measure=10m", source.name, item)

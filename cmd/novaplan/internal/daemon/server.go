@@ -173,8 +173,7 @@ func (s *server) exitOnDiskHang(err error) {
 
 // explainDataDirError adds advice to an error from opening the data folder.
 func explainDataDirError(err error) error {
-	var locked *cluster.LockedError
-	if errors.As(err, &locked) {
+	if _, ok := errors.AsType[*cluster.LockedError](err); ok {
 		return fmt.Errorf("%w: is this server running already?", err)
 	}
 	return err

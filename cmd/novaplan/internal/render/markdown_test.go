@@ -1,15 +1,15 @@
 package render
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
@@ -20,21 +20,25 @@ func outsideCode(t *testing.T, comment string) string {
 	t.Helper()
 	source := []byte(comment)
 	var out strings.Builder
-	tree := goldmark.New(goldmark.WithExtensions(extension.GFM)).Parser().Parse(text.NewReader(source))
+	tree := parser.New(parser.WithExtensions(extension.GFMParser)).Parse(source)
 	err := ast.Walk(tree, func(node ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
 			return ast.WalkContinue, nil
 		}
 		switch n := node.(type) {
-		case *ast.FencedCodeBlock, *ast.CodeSpan:
+		case *ast.CodeBlock:
+			if n.CodeBlockKind != ast.CodeBlockKindFenced {
+				return ast.WalkStop, errors.New("the comment has an indented block")
+			}
+		case *ast.CodeSpan:
 			return ast.WalkSkipChildren, nil
 		case *ast.Text:
-			out.Write(n.Segment.Value(source))
+			out.Write(n.Value.Bytes(source))
 		case *ast.HTMLBlock:
-			out.Write(n.Lines().Value(source))
+			out.Write(n.Value.Bytes(source))
 		case *ast.RawHTML:
-			out.Write(n.Segments.Value(source))
-		case *ast.Document, *ast.Heading, *ast.Paragraph, *ast.Emphasis:
+			out.Write(n.Value.Bytes(source))
+		case *ast.Document, *ast.Heading, *ast.Paragraph, *ast.Emphasis, *ast.Strong:
 		default:
 			return ast.WalkStop, fmt.Errorf("the comment has a %s", node.Kind())
 		}

@@ -25,8 +25,7 @@ func Printable(text string) string {
 
 // WithoutPath strips the operation and path from a file error, for messages that already name the file.
 func WithoutPath(err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		return path.Err
 	}
 	return err

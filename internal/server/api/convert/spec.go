@@ -50,8 +50,7 @@ func (c *ChunkCache) DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
 		}
 	}
 	s, err := c.decode(Each(w.Chunks, func(c *wire.Chunk) state.Chunk { return state.Chunk(*c) }))
-	var unknown *state.UnknownFieldError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*state.UnknownFieldError](err); ok {
 		name := unknown.Place[strings.LastIndex(unknown.Place, ".")+1:]
 		return nil, fmt.Errorf("there is no field %q%s",
 			unknown.Place, validate.Suggest(name, unknown.Known))

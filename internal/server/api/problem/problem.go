@@ -23,12 +23,10 @@ type NotLeaderError interface {
 
 // AsError returns err in wire form, with the code that fits its type.
 func AsError(err error) *wire.Error {
-	var already *wire.Error
-	if errors.As(err, &already) {
+	if already, ok := errors.AsType[*wire.Error](err); ok {
 		return already
 	}
-	var problem *wire.Problem
-	if errors.As(err, &problem) {
+	if problem, ok := errors.AsType[*wire.Problem](err); ok {
 		return problem.Err()
 	}
 	e := &wire.Error{Code: wire.CodeFailed, Message: err.Error()}
@@ -66,8 +64,7 @@ func AsError(err error) *wire.Error {
 
 // From returns err as the response to the request with the given id.
 func From(err error, request string) *wire.Problem {
-	var already *wire.Problem
-	if errors.As(err, &already) {
+	if already, ok := errors.AsType[*wire.Problem](err); ok {
 		already.Request = request
 		return already
 	}

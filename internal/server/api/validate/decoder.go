@@ -45,8 +45,7 @@ func (d *Decoder) Decode(data []byte, v any) Mistakes {
 	at := huma.NewPathBuffer([]byte("body"), len("body"))
 	huma.Validate(d.registry, schema, at, huma.ModeWriteToServer, plain, &result)
 	for _, err := range result.Errors {
-		var detail *huma.ErrorDetail
-		if errors.As(err, &detail) { // omit the value, which may be a secret
+		if detail, ok := errors.AsType[*huma.ErrorDetail](err); ok { // omit the value, which may be a secret
 			found = append(found, detail.Location+": "+detail.Message)
 		}
 	}

@@ -83,7 +83,7 @@ func backUpTwoDisks(f fleet) {
 		f.run("backup", mail)
 		f.writeMail(1, first+1)
 		f.want(f.run("backup", mail), "2 disks")
-		rows := strings.Split(f.run("backup", "list", mail), "\n\n")[0]
+		rows, _, _ := strings.Cut(f.run("backup", "list", mail), "\n\n")
 		f.want(rows[strings.LastIndex(rows, "\n"):], "incremental")
 		f.writeMail(0, first+2)
 		f.run("restore", "-auto-approve", mail)

@@ -1,7 +1,7 @@
 package replay
 
 // knownGo is the version that the patches were written for. They are tried on all versions of its release.
-const knownGo = "go1.26.8"
+const knownGo = "go1.27.5"
 
 // patch replaces a text that must occur exactly count times in a file below GOROOT/src. In the replacement, $0 stands
 // for that text.
@@ -12,7 +12,11 @@ type patch struct {
 	replacement string
 }
 
-const mapsDir = "internal/runtime/maps/"
+const (
+	mapsDir = "internal/runtime/maps/"
+	// inlinedHash begins the code by which maps with small keys hash them without typ.Hasher.
+	inlinedHash = "if memHashAESImplemented && UseAeshash {"
+)
 
 var patches = []patch{
 	// The keys of hash functions are fixed, and maps and random numbers follow the seed.
@@ -54,9 +58,9 @@ var patches = []patch{
 	{"runtime/select.go", 1, "return uintptr(unsafe.Pointer(c))", "return c.serial"},
 	{mapsDir + "map.go", 5, " typ.Hasher(", " replayHash(typ, "},
 	{mapsDir + "table.go", 4, " typ.Hasher(", " replayHash(typ, "},
-	{mapsDir + "runtime.go", 3, " typ.Hasher(", " replayHash(typ, "},
-	{mapsDir + "runtime_fast32.go", 4, " typ.Hasher(", " replayHash(typ, "},
-	{mapsDir + "runtime_fast64.go", 4, " typ.Hasher(", " replayHash(typ, "},
+	{mapsDir + "runtime.go", 2, " typ.Hasher(", " replayHash(typ, "},
+	{mapsDir + "runtime_fast32.go", 3, inlinedHash, "if replayMayHashAddress(typ.Key) { hash = 0 } else $0"},
+	{mapsDir + "runtime_fast64.go", 3, inlinedHash, "if replayMayHashAddress(typ.Key) { hash = 0 } else $0"},
 	{mapsDir + "table.go", 1, "maxTableCapacity = 1024", "maxTableCapacity = 8192"},
 }
 

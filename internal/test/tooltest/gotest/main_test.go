@@ -35,7 +35,7 @@ const labHeader = "//go:build lab\n\n" + header
 func enterSample(t *testing.T, files map[string]string) {
 	source, err := os.ReadFile("../tier/tier.go")
 	files["tier/tier.go"], files["helpers_test.go"] = string(source), helpers
-	files["go.mod"] = "module sample\ngo 1.24\n"
+	files["go.mod"] = "module sample\ngo 1.27\n"
 	t.Chdir(t.TempDir())
 	for name, text := range files {
 		err = errors.Join(err, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600))

@@ -2,6 +2,7 @@ package domainxml_test
 
 import (
 	"flag"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -77,12 +78,10 @@ func TestEncodeGolden(t *testing.T) {
 		"hw_firmware_type": "uefi",
 	}
 	windows.Topology = hypervisor.Topology{Sockets: 1, Cores: 4, Threads: 1}
-	for name, value := range map[string]string{
+	maps.Copy(windows.Properties, map[string]string{
 		"os_type": "Windows", "hw_boot_menu": "true", "hw_time_hpet": "true", "hw_watchdog_action": "reset",
 		"hw_input_bus": "virtio",
-	} {
-		windows.Properties[name] = value
-	}
+	})
 	scsi := full()
 	scsi.Properties = map[string]string{
 		"hw_firmware_type": "uefi", "os_secure_boot": "required", "hw_disk_bus": "scsi",

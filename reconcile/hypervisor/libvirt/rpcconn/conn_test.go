@@ -69,8 +69,7 @@ func TestConnKeepsTheFirstCause(t *testing.T) {
 	}
 	<-conn.Done()
 	_, err := conn.Write([]byte("x"))
-	var notSent *NotSentError
-	if !errors.As(err, &notSent) {
+	if _, ok := errors.AsType[*NotSentError](err); !ok {
 		t.Errorf("a write to a closed connection fails with %v", err)
 	}
 }

@@ -91,7 +91,7 @@ export default class SerialView {
     this.#terminal.write(output, () => { this.#replaying = false; });
   }
 
-  /** @param {Uint8Array} bytes */
+  /** @param {Uint8Array<ArrayBuffer>} bytes */
   #send(bytes) {
     if (!this.#replaying && this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(bytes);
   }
