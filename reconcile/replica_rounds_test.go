@@ -606,7 +606,7 @@ func TestRelayedLayersKeepToTheBandwidthOfMigrations(t *testing.T) {
 		if took < 3*time.Second {
 			t.Errorf("4 MiB take %s", took)
 		}
-		if calls := r.takeCalls(); calls["SendVolume"]+calls["UploadCompared"] > 0 || calls["ChecksumFile"] != 2 {
+		if calls := r.takeCalls(); calls["SendVolume"] > 0 || calls["UploadCompared"] != 2 {
 			t.Errorf("a round between hosts that have failed to send makes the calls %v", calls)
 		}
 	})

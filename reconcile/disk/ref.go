@@ -109,17 +109,10 @@ func (at Ref) Download(ctx context.Context, h hypervisor.Storage, w io.Writer, p
 
 // WriteFile overwrites a file whose content can be generated again, such as a config drive. It doesn't verify it.
 func (at Ref) WriteFile(ctx context.Context, h hypervisor.Storage, content *io.SectionReader) error {
-	return at.UploadUnverified(ctx, h, content, content.Size(), nil)
-}
-
-// UploadUnverified is Upload for a file that the caller verifies, or needn't.
-func (at Ref) UploadUnverified(
-	ctx context.Context, h hypervisor.Storage, r io.Reader, size int64, progress func(int64),
-) error {
 	if !TraitsOf(at.Pool).Files {
 		return fmt.Errorf("%w: pool %s can't hold the file %s", hypervisor.ErrUnsupported, at.Pool.Path, at.Name)
 	}
-	return h.UploadVolume(ctx, at.Pool, at.Name, r, size, progress)
+	return h.UploadVolume(ctx, at.Pool, at.Name, content, content.Size(), nil)
 }
 
 // Send copies the volume into one on another host, on the way that req describes; see hypervisor.Migration.SendVolume.

@@ -214,8 +214,8 @@ type Storage interface {
 	// UploadVolume fills an existing volume with size bytes from r over a dedicated connection. progress, which may be
 	// nil, receives the number of bytes sent. After an error the content is incomplete.
 	UploadVolume(ctx context.Context, pool Pool, name string, r io.Reader, size int64, progress func(int64)) error
-	// UploadCompared is UploadVolume for data that will have no other copy. It reads the whole volume back, and fails
-	// unless the content equals the bytes sent and r has no more data.
+	// UploadCompared is UploadVolume for data that will have no other copy. It fails unless the volume equals the bytes
+	// sent and r has no more data. The host proves that by checksums if it can, and otherwise the volume is read back.
 	UploadCompared(ctx context.Context, pool Pool, name string, r io.Reader, size int64, progress func(int64)) error
 	// DownloadVolume copies a volume's file, or an instant snapshot, to w over a dedicated connection.
 	DownloadVolume(ctx context.Context, pool Pool, name string, w io.Writer, progress func(int64)) error
@@ -240,6 +240,7 @@ type Migration interface {
 	FindRoute(ctx context.Context, req RouteRequest) (Route, error)
 	// SendVolume copies a volume that nothing writes to into another, byte for byte, and compares the two. To another
 	// host it takes the route of migrations; unless that is encrypted, this host must be able to log in to the other.
+	// The hosts compare checksums if they can, so that the data crosses the network once.
 	// It never creates a file. After ErrRefused the copy is incomplete and nothing writes to it. After ErrUnknown it
 	// may go on until the hosts notice that the caller has gone, or EndCopy is called on both with uuid, which is that
 	// of the volume's guest. progress may be nil.

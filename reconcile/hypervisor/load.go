@@ -7,7 +7,7 @@ import (
 
 // Loads fills volumes from files that only the controller can read.
 type Loads interface {
-	// LoadCopies fills a new volume in any type of pool, and reads back what it writes. It takes no other room on the
+	// LoadCopies fills a new volume in any type of pool, and verifies what it writes. It takes no other room on the
 	// host. The rest of a larger volume is zeroed. It ends like RawPools.CopyVolume, and wraps the errors of the copies.
 	// Without access to the volume, it returns ErrUnsupported and has written nothing. progress, which may
 	// be nil, is told of the zeroing; the caller sees the rest as its copies are read.

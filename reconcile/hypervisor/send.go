@@ -14,8 +14,8 @@ type SendRequest struct {
 	From, To         string // the volumes' names; both exist, and To is no longer than From
 	// ReadOnly lets others read From meanwhile, as guests do whose backing file it is. Old hosts refuse that.
 	ReadOnly bool
-	// SkipComparison leaves it to the caller to verify the copy, which then crosses the network only once.
-	SkipComparison bool
+	// NoSamples has all of the copy compared through the caller's process if the hosts can't do that by themselves.
+	NoSamples bool
 	// EditHeader, if set, filters the file's first bytes, and must keep their number.
 	EditHeader func(io.Reader) (io.Reader, error)
 }

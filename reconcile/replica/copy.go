@@ -20,8 +20,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// After a send from host to host has failed, files of up to smallLayer go through the controller for relayPeriod.
+// Files of up to tinyLayer go through the controller, which costs less than copiers. After a send from host to host has
+// failed, so do those of up to smallLayer for relayPeriod.
 const (
+	tinyLayer   = 1 << 20
 	smallLayer  = 16 << 20
 	relayPeriod = time.Hour
 )
@@ -325,7 +327,7 @@ func (rd *round) send(ctx context.Context, partner hypervisor.Host, n int, empty
 	v.Format = disk.CopyFormat
 	source := transfer.Volume(from, v)
 	source.Name = d.Name
-	isSmall := bytes <= transfer.WorthSums || bytes <= smallLayer && time.Since(rd.slot.sendFailed) < relayPeriod
+	isSmall := bytes <= tinyLayer || bytes <= smallLayer && time.Since(rd.slot.sendFailed) < relayPeriod
 	err = rd.roundTransfers(ctx).Run(ctx, transfer.Request{
 		From: source, To: to, Format: disk.CopyFormat, Exact: true, Small: isSmall,
 		Create: func(ctx context.Context, at disk.Ref, _ hypervisor.Volume) error {
@@ -356,7 +358,7 @@ func (rd *round) roundTransfers(ctx context.Context) *transfer.Env {
 		return fmt.Errorf("%w: the replica doesn't name %s, so no round would delete it", hostwork.ErrInvalid, at.Path())
 	}
 	e.Commit, e.Steps = func(context.Context, string) error { return nil }, func(...string) []string { return nil }
-	e.Copier, e.CallerEndsCopiers, e.BySums = rd.roundCopierUUID(), true, true
+	e.Copier, e.CallerEndsCopiers, e.NoSamples = rd.roundCopierUUID(), true, true
 	e.Routes = roundRoutes{e.Routes, rd.slot}
 	e.Pace = backup.Pace(ctx, io.Discard, func() int64 {
 		return int64(rd.Record.State().Desired.Spec.Migration.BandwidthMiBps) << 20

@@ -63,8 +63,7 @@ func (t *transfer) send(ctx context.Context, f File, to disk.Ref, label string) 
 			return err
 		}
 	}
-	req.ReadOnly, req.EditHeader = t.From.ReadOnly, t.rebase(f)
-	req.SkipComparison = t.BySums && req.EditHeader == nil
+	req.ReadOnly, req.EditHeader, req.NoSamples = t.From.ReadOnly, t.rebase(f), t.NoSamples
 	source, err := t.Pool(ctx, f.At.Host, f.At.Pool)
 	if err == nil {
 		err = t.commitCopiers(ctx, f.At.Host, to.Host)
@@ -75,11 +74,7 @@ func (t *transfer) send(ctx context.Context, f File, to disk.Ref, label string) 
 	if err != nil {
 		return err
 	}
-	err = f.At.Send(ctx, source, t.Copier, to, req, t.copyProgress(verb, t.From.Name))
-	if err != nil || !req.SkipComparison {
-		return err
-	}
-	return t.compareSums(ctx, f.At, to)
+	return f.At.Send(ctx, source, t.Copier, to, req, t.copyProgress(verb, t.From.Name))
 }
 
 // relay streams a volume through this process, and verifies the copy.
@@ -112,7 +107,7 @@ func (t *transfer) relay(ctx context.Context, f File, to disk.Ref) error {
 		}
 	}
 	progress := t.Progress("copying " + t.From.Name)
-	err = t.uploadVerified(ctx, dest, to, content, f.FileBytes, func(n int64) { progress(n, f.FileBytes) })
+	err = to.Upload(ctx, dest, t.paced(content), f.FileBytes, func(n int64) { progress(n, f.FileBytes) })
 	if err != nil {
 		return errors.Join(d.failure(), err)
 	}
@@ -133,7 +128,7 @@ func (e *Env) Receive(
 	defer context.AfterFunc(ctx, func() { _ = reader.CloseWithError(ctx.Err()) })()
 	progress, uploaded := e.Progress("sending "+name), make(chan error, 1)
 	go func() {
-		err := e.uploadVerified(ctx, h, to, reader, length, func(n int64) { progress(n, length) })
+		err := to.Upload(ctx, h, e.paced(reader), length, func(n int64) { progress(n, length) })
 		uploaded <- err
 		_ = reader.CloseWithError(err)
 	}()

@@ -76,13 +76,7 @@ func (e *Env) Checksum(ctx context.Context, at disk.Ref) (hypervisor.FileSum, er
 	if err != nil {
 		return hypervisor.FileSum{}, err
 	}
-	return e.checksumOn(ctx, h, at, e.Progress("verifying "+at.Name))
-}
-
-// checksumOn is Checksum for a host that is known, and whose copiers are taken care of.
-func (e *Env) checksumOn(
-	ctx context.Context, h hypervisor.Host, at disk.Ref, progress disk.Progress,
-) (hypervisor.FileSum, error) {
+	progress := e.Progress("verifying " + at.Name)
 	read, err := h.ChecksumFile(ctx, e.Copier, at.Pool, at.Name, e.BytesPerSecond, progress)
 	if !errors.Is(err, hypervisor.ErrUnsupported) {
 		return read, err

@@ -37,9 +37,8 @@ type Env struct {
 	CallerEndsCopiers bool
 	// BytesPerSecond limits checksums and compressions, unless it is 0.
 	BytesPerSecond int64
-	// BySums verifies what goes from one host to another by their checksums, instead of reading it back. The files must be
-	// dense, because the checksum of a hole takes as long as that of data.
-	BySums bool
+	// NoSamples has the controller compare all of a file that was sent, if its hosts could compare only samples.
+	NoSamples bool
 	// Pace, unless it is nil, gets the data that the controller relays, and may hold it up.
 	Pace io.Writer
 }

@@ -72,14 +72,14 @@ func (h *host) onBackupCopier(
 		return err
 	}
 	h.busyCopiers.Store(id, nil)
+	defer h.busyCopiers.Delete(id)
 	return h.onLastingCopier(ctx, id, disks, fn)
 }
 
-// onLastingCopier is onCopier with a lasting one. It removes id from host.busyCopiers, where the caller has put it.
+// onLastingCopier is onCopier with a lasting one. The caller keeps id in host.busyCopiers meanwhile.
 func (h *host) onLastingCopier(
 	ctx context.Context, id uuid.UUID, disks []domainxml.CopierSource, fn func(*golibvirt.Libvirt, golibvirt.Domain) error,
 ) error {
-	defer h.busyCopiers.Delete(id)
 	shared, text, err := h.prepareCopier(ctx, id, disks)
 	if err != nil {
 		return err

@@ -99,14 +99,14 @@ func (c volumeCopy) beginComparison(ctx context.Context, monitor storagexml.Moni
 func (c volumeCopy) compareSamples(ctx context.Context, disks []domainxml.CopierSource) error {
 	const sample = 1 << 20
 	blocks := sampleBlocks((c.Bytes + sample - 1) / sample)
-	return c.h.withHasher(ctx, c.id, disks, []int64{sample}, func(hash hasher) error {
+	return c.h.withHashers(ctx, c.id, disks, frames{sample}, func(_ golibvirt.Domain, hash []hasher) error {
 		for i, block := range blocks {
 			at := hypervisor.HeadBytes + block*sample
-			original, err := hash(0, at, 0)
+			original, err := hash[0](at, sample)
 			if err != nil {
 				return err
 			}
-			if copied, err := hash(1, at, 0); err != nil {
+			if copied, err := hash[1](at, sample); err != nil {
 				return err
 			} else if copied != original {
 				return fmt.Errorf("%w: the copy differs in the MiB at byte %d", hypervisor.ErrAborted, at)

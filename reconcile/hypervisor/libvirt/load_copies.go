@@ -1,12 +1,13 @@
 package libvirt
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -30,7 +31,9 @@ func (h *host) LoadCopies(
 	}
 	l := &loading{LoadRequest: load, progress: progress}
 	if err = l.checkRoom(ctx, bytes); err == nil {
-		err = h.withServedVolume(ctx, id, load.To, func(c *nbd.Client) error { return l.fill(ctx, c) })
+		err = h.withServedVolume(ctx, id, load.To, func(c *nbd.Client, hash hasher) error {
+			return l.fill(ctx, c, hash)
+		})
 	}
 	if own := l.copyErr.Load(); own != nil && ctx.Err() == nil {
 		return *own
@@ -38,17 +41,20 @@ func (h *host) LoadCopies(
 	return h.failChange("fill "+load.To.Path, err)
 }
 
-// withServedVolume calls fn with write access to a volume that no domain uses.
+// withServedVolume calls fn with write access to a volume that no domain uses, and with its hasher, which may be nil.
 func (h *host) withServedVolume(
-	ctx context.Context, id string, v hypervisor.Content, fn func(*nbd.Client) error,
+	ctx context.Context, id string, v hypervisor.Content, fn func(*nbd.Client, hasher) error,
 ) error {
 	ctx, copier := h.apartIfOnCeph(ctx, "", v.Path), copierID(id)
 	if err := h.endCopier(ctx, copier); err != nil {
 		return err
 	}
-	disks := []domainxml.CopierSource{{Path: v.Path, Format: v.Format, Sparse: true, Served: true}}
-	return h.withCopier(ctx, copier, disks, func(dom golibvirt.Domain) error {
+	serve := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		socket, err := h.privateSocket(ctx, dom, rand.Text()[:16]+".sock") // No other QEMU may guess it.
+		var nodes []string
+		if err == nil {
+			nodes, err = h.monitor(ctx, dom).CopierNodes(1)
+		}
 		if err == nil {
 			err = h.monitor(ctx, dom).ServeForWriting(socket)
 		}
@@ -56,13 +62,17 @@ func (h *host) withServedVolume(
 		if err == nil {
 			err = h.withExport(ctx, copier.String(), socket, storagexml.Export, nil, func(c *nbd.Client) error {
 				opened = true
-				return fn(c)
+				return fn(c, h.writtenHasher(ctx, copierMonitor(rpc, dom), nodes[0]))
 			})
 		}
 		if !opened && isRefusal(err) {
 			return fmt.Errorf("%w: QEMU's NBD server is out of reach: %v", hypervisor.ErrUnsupported, err)
 		}
 		return err
+	}
+	disk := domainxml.CopierSource{Path: v.Path, Format: v.Format, Sparse: true, Served: true}
+	return h.withFramesIfAny(ctx, copier, disk, func(disks []domainxml.CopierSource) error {
+		return h.onCopier(ctx, copier, disks, serve)
 	})
 }
 
@@ -114,8 +124,8 @@ func (l *loading) checkRoom(ctx context.Context, size int64) error {
 	return err
 }
 
-func (l *loading) fill(ctx context.Context, to blockDevice) error {
-	w := newComparingWriter(ctx, to)
+func (l *loading) fill(ctx context.Context, to blockDevice, hash hasher) error {
+	w := newComparingWriter(ctx, to, hash)
 	disk, err := l.decode(ctx, to.Size(), w.write)
 	if err == nil {
 		err = w.sendBatch()
@@ -154,15 +164,15 @@ type blockDevice interface {
 }
 
 const (
-	writesAtOnce = 12
 	// A device may have to write every zero, and a flush all that the host has cached. These keep each request short.
 	zeroBytes  = 32 << 20
 	flushBytes = 512 << 20
 )
 
-// comparingWriter has several writes under way, and reads each of them back. A failure shows in a later call.
+// comparingWriter has several writes under way, and verifies each of them. A failure shows in a later call.
 type comparingWriter struct {
 	to        blockDevice
+	checks    *checker
 	requests  *errgroup.Group
 	failure   func() error
 	spare     chan []byte
@@ -171,14 +181,17 @@ type comparingWriter struct {
 	unflushed int64
 }
 
-func newComparingWriter(ctx context.Context, to blockDevice) *comparingWriter {
+func newComparingWriter(ctx context.Context, to blockDevice, hash hasher) *comparingWriter {
 	requests, ctx := errgroup.WithContext(ctx)
-	requests.SetLimit(writesAtOnce)
-	return &comparingWriter{to: to, requests: requests, failure: ctx.Err, spare: make(chan []byte, writesAtOnce+2)}
+	requests.SetLimit(checkedAtOnce)
+	return &comparingWriter{
+		to: to, checks: &checker{volume: to, hash: hash}, requests: requests, failure: ctx.Err,
+		spare: make(chan []byte, checkedAtOnce+2),
+	}
 }
 
 func (w *comparingWriter) write(p []byte, offset int64) (err error) {
-	if offset != w.batchAt+int64(len(w.batch)) || len(w.batch)+len(p) > flatten.MaxWrite {
+	if offset != w.batchAt+int64(len(w.batch)) || len(w.batch)+len(p) > checkedBytes {
 		err = w.sendBatch()
 		w.batchAt = offset
 	}
@@ -197,12 +210,15 @@ func (w *comparingWriter) sendBatch() error {
 		w.batch = nil
 	}
 	return w.start(int64(len(data)), func() error {
-		both := append(data, make([]byte, len(data))...)
-		defer func() { w.spare <- both[:0] }()
-		if _, err := w.to.WriteAt(data, at); err != nil {
-			return err
+		defer func() { w.spare <- data[:0] }()
+		next := at
+		for chunk := range slices.Chunk(data, servedChunkBytes) {
+			if _, err := w.to.WriteAt(chunk, next); err != nil {
+				return err
+			}
+			next += int64(len(chunk))
 		}
-		return w.compare(data, both[len(data):], at)
+		return w.compare(data, at)
 	})
 }
 
@@ -213,7 +229,7 @@ func (w *comparingWriter) zero(offset, length int64) error {
 			return err
 		}
 		n := min(length, 512)
-		return w.compare(make([]byte, n), make([]byte, n), offset+length-n)
+		return w.compare(make([]byte, n), offset+length-n)
 	})
 }
 
@@ -228,10 +244,10 @@ func (w *comparingWriter) start(length int64, request func() error) error {
 	return w.failure()
 }
 
-func (w *comparingWriter) compare(want, buffer []byte, offset int64) error {
-	_, err := w.to.ReadAt(buffer, offset)
-	if err == nil && !bytes.Equal(buffer, want) {
-		return fmt.Errorf("%w: %w, in the %d bytes at %d", hypervisor.ErrAborted, errReadBackDiffers, len(want), offset)
+func (w *comparingWriter) compare(want []byte, offset int64) error {
+	err := w.checks.check(want, offset)
+	if errors.Is(err, errReadBackDiffers) {
+		return fmt.Errorf("%w: %w", hypervisor.ErrAborted, err)
 	}
 	return err
 }

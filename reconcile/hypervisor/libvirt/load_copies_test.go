@@ -56,7 +56,7 @@ func TestLoadIsVerified(t *testing.T) {
 		to := forgetfulDevice{bytes.Repeat([]byte{0xee}, 4096), forgets}
 		var l loading
 		l.Copies, l.To.Path = []hypervisor.StoredCopy{read}, "/dev/vg/a"
-		if err := l.fill(t.Context(), to); !errors.Is(err, want) {
+		if err := l.fill(t.Context(), to, nil); !errors.Is(err, want) {
 			t.Errorf("a device that forgets %s: %v", forgets, err)
 		}
 		if want == nil && !bytes.Equal(to.content, slices.Concat(make([]byte, 512), data, make([]byte, 3072))) {

@@ -15,16 +15,10 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// These are the positions of the frames in rangeFrames.
-const (
-	wholeFrame  = iota
-	firstFrame  // for the first piece of a disk without its head, which QEMU can't hash
-	sampleFrame // It comes last, so it also proves that all frames have arrived.
-)
+// firstPiece is the length of the first piece of a disk without its head, which QEMU can't hash.
+const firstPiece = pieceBytes - hypervisor.HeadBytes
 
-var rangeFrames = []int64{
-	wholeFrame: pieceBytes, firstFrame: pieceBytes - hypervisor.HeadBytes, sampleFrame: hypervisor.PieceSector,
-}
+var rangeFrames = frames{pieceBytes, firstPiece, hypervisor.PieceSector}
 
 // SumRange implements hypervisor.Ranges. A copier serves the disk, which tells where it has data, and hashes those
 // pieces. The checksum covers the offset and the SHA-256 of each piece that isn't all zeros.
@@ -37,12 +31,13 @@ func (h *host) SumRange(
 		disk.Backing = []string{r.Below}
 	}
 	sums := make(chan string, 1) // The work on a copier outlasts a cancelled call.
-	err := h.onHasher(ctx, id, []domainxml.CopierSource{disk}, rangeFrames, func(dom golibvirt.Domain, hash hasher) error {
+	disks := []domainxml.CopierSource{disk}
+	err := h.withHashers(ctx, id, disks, rangeFrames, func(dom golibvirt.Domain, hash []hasher) error {
 		found, err := h.surveyRange(ctx, dom, copierID(id).String(), r.Range)
 		if err != nil {
 			return err
 		}
-		sum, err := found.sum(hash, progress)
+		sum, err := found.sum(hash[0], progress)
 		sums <- sum
 		return err
 	})
@@ -57,9 +52,6 @@ func (h *host) SumRange(
 	return "", h.failRead(action, err)
 }
 
-// errNoSums means that a copier runs, but can't do what a checksum takes.
-var errNoSums = errors.New("QEMU computes no checksum")
-
 // surveyedRange is what the export of a copier tells of a range.
 type surveyedRange struct {
 	pieces []int64 // the offsets of those that may have data
@@ -67,17 +59,22 @@ type surveyedRange struct {
 	sample []byte  // the sector that follows the head, unless the disk ends before
 }
 
-func (h *host) surveyRange(
-	ctx context.Context, dom golibvirt.Domain, id string, r hypervisor.Range,
-) (found surveyedRange, err error) {
+// withFirstDisk has the copier id serve its first disk for reading, and calls fn with it.
+func (h *host) withFirstDisk(ctx context.Context, dom golibvirt.Domain, id string, fn func(*nbd.Client) error) error {
 	socket, err := h.privateSocket(ctx, dom, rand.Text()[:16]+".sock") // No other QEMU may guess it.
 	if err == nil {
 		err = h.monitor(ctx, dom).ServeForReading(socket)
 	}
 	if err != nil {
-		return found, fmt.Errorf("%w: %w", errNoSums, err)
+		return fmt.Errorf("%w: %w", errNoSums, err)
 	}
-	err = h.withExport(ctx, id, socket, storagexml.Export, withAllocation, func(c *nbd.Client) (err error) {
+	return h.withExport(ctx, id, socket, storagexml.Export, withAllocation, fn)
+}
+
+func (h *host) surveyRange(
+	ctx context.Context, dom golibvirt.Domain, id string, r hypervisor.Range,
+) (found surveyedRange, err error) {
+	err = h.withFirstDisk(ctx, dom, id, func(c *nbd.Client) (err error) {
 		if c.Size() < r.End() {
 			return fmt.Errorf("%w: it has only %d bytes", hypervisor.ErrUnreadable, c.Size())
 		}
@@ -108,29 +105,27 @@ func (s *surveyedRange) addExtent(offset, length int64, flags uint32) {
 	}
 }
 
-// sum first tests QEMU's answers, as ChecksumFile does.
+// sum first tests QEMU's answers.
 func (s *surveyedRange) sum(hash hasher, progress func(done, total int64)) (string, error) {
 	if s.sample != nil {
-		if got, err := hash(0, hypervisor.HeadBytes, sampleFrame); err != nil {
-			return "", fmt.Errorf("%w: %w", errNoSums, err)
-		} else if got != fmt.Sprintf("%x", sha256.Sum256(s.sample)) {
-			return "", fmt.Errorf("%w: %w: that of a sample is wrong", hypervisor.ErrAborted, errNoSums)
+		if err := hash.test(s.sample); err != nil {
+			return "", err
 		}
 	}
 	all := sha256.New()
 	all.Write(s.head)
 	for n, at := range s.pieces {
-		frame := wholeFrame
+		length := int64(pieceBytes)
 		if at == 0 {
-			at, frame = hypervisor.HeadBytes, firstFrame
+			at, length = hypervisor.HeadBytes, firstPiece
 		}
-		got, err := hash(0, at, frame)
+		got, err := hash(at, length)
 		if errors.Is(err, hypervisor.ErrAborted) { // QEMU itself has refused, and the sample shows that it needn't.
 			return "", fmt.Errorf("%w at byte %d: %v", hypervisor.ErrUnreadable, at, err)
 		} else if err != nil {
 			return "", err
 		}
-		if got != sumsOfZeros[frame] {
+		if got != sumsOfZeros[length] {
 			fmt.Fprintln(all, at, got)
 		}
 		progress(int64(n+1)*pieceBytes, int64(len(s.pieces))*pieceBytes)
@@ -139,7 +134,7 @@ func (s *surveyedRange) sum(hash hasher, progress func(done, total int64)) (stri
 }
 
 // sumsOfZeros has the SHA-256 of as many zeros as a frame covers.
-var sumsOfZeros = []string{
-	wholeFrame: "080acf35a507ac9849cfcba47dc2ad83e01b75663a516279c8b9d243b719643e",
-	firstFrame: "ad8f46ca0e1c95d0f7cd85698f621086142bf2f454fb30cc561cc44e47edf8e6",
+var sumsOfZeros = map[int64]string{
+	pieceBytes: "080acf35a507ac9849cfcba47dc2ad83e01b75663a516279c8b9d243b719643e",
+	firstPiece: "ad8f46ca0e1c95d0f7cd85698f621086142bf2f454fb30cc561cc44e47edf8e6",
 }

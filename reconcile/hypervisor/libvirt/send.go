@@ -139,7 +139,7 @@ func (s *sending) run(ctx context.Context) error {
 	if err := s.carry(ctx, tail, size-tail, true); err != nil {
 		return err
 	}
-	if err := s.sendRange(ctx, edgeBytes, tail-edgeBytes); err != nil {
+	if err := s.sendRange(ctx, hypervisor.Range{Offset: edgeBytes, Length: tail - edgeBytes}); err != nil {
 		return err
 	}
 	return s.carry(ctx, 0, edgeBytes, false)
@@ -164,7 +164,7 @@ func (s *sending) carry(ctx context.Context, offset, length int64, isLast bool) 
 	if int64(len(data)) != length {
 		return errShortFile
 	}
-	if err := s.destHost.writeRange(ctx, s.to, offset, data); err != nil || s.SkipComparison {
+	if err := s.destHost.writeRange(ctx, s.to, offset, data); err != nil {
 		return err
 	}
 	return s.destHost.checkRange(ctx, s.to, offset, data, isLast)

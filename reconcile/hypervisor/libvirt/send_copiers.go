@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -16,13 +17,39 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// sendRange copies a range of the file between two paused copiers, and has the source's compare the result.
+// sendRange copies a range of the file, and compares the result. The hosts do that by checksums, so that the data
+// crosses the network once. It is read back instead within a host, if there is little, or if a host computes none.
+func (s *sending) sendRange(ctx context.Context, r hypervisor.Range) error {
+	_, _, allocated, err := s.source.rpc.StorageVolGetInfo(s.from)
+	if err != nil {
+		return err
+	}
+	bySums := !s.IsLocal() && min(int64(allocated), r.Length) > worthSums
+	compare := func(dom golibvirt.Domain, to sendTarget) error { return s.compare(ctx, dom, to, r.Offset, r.Length) }
+	err = s.onCopiers(r.Offset, r.Length, func(dom golibvirt.Domain, to sendTarget) error {
+		if err := s.mirror(ctx, dom, to, r.Length); err != nil || bySums {
+			return err
+		}
+		return compare(dom, to)
+	})
+	if err != nil || !bySums {
+		return err
+	}
+	isDense := int64(allocated) > r.Length-r.Length/8 // The search for a few holes would take longer than their hashing.
+	if err = s.compareSums(ctx, r, isDense); !errors.Is(err, errNoSums) {
+		return err
+	}
+	s.h.opts.Logger.Info("a host can't compute checksums, so the copy is read back", "file", s.From, "error", err)
+	return s.onCopiers(r.Offset, r.Length, compare)
+}
+
+// onCopiers opens a range of the file and of its copy in two paused copiers, and calls fn with the source's.
 //
 // The destination's copier is the first half of a migration, for which libvirt serves its disk over NBD, on the address
 // and ports and with the certificates of migrations. The source's copier mirrors its disk there. It isn't migrated,
 // because libvirt refuses that for a domain that ends with its connection, as both of these do. Within a host, the
 // source's copier mirrors straight into the other file.
-func (s *sending) sendRange(ctx context.Context, offset, length int64) (err error) {
+func (s *sending) onCopiers(offset, length int64, fn func(golibvirt.Domain, sendTarget) error) (err error) {
 	text, err := s.copierXML(s.source, domainxml.CopierSource{
 		Path: path.Join(s.FromPool.Path, s.From), ReadOnly: s.ReadOnly, Offset: offset, Length: length,
 	})
@@ -47,10 +74,7 @@ func (s *sending) sendRange(ctx context.Context, offset, length int64) (err erro
 		}
 	}
 	s.advances.Add(1)
-	if err := s.mirror(ctx, dom, to, length); err != nil || s.SkipComparison {
-		return err
-	}
-	return s.compare(ctx, dom, to, offset, length)
+	return fn(dom, to)
 }
 
 // copierXML returns the copier of a file at one end. It is emulated, like the probe that has tested the route.

@@ -3,12 +3,12 @@
 package libvirt_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -37,6 +37,37 @@ func (c meteredConn) Read(p []byte) (int, error) {
 func (c meteredConn) Write(p []byte) (int, error) {
 	c.bytes.Add(int64(len(p)))
 	return c.Conn.Write(p)
+}
+
+// openMetered opens the source, and counts what this process exchanges with both hosts. Their QEMU lacks what the words
+// name.
+func (w *way) openMetered(lacks ...string) (hypervisor.Host, *atomic.Int64) {
+	var carried atomic.Int64
+	edit := func(p []byte) []byte {
+		for _, word := range lacks {
+			p = misspell(p, word)
+		}
+		return p
+	}
+	h, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
+		conn, err := dial.Libvirtd(ctx, e)
+		return meteredConn{editingConn{conn, edit}, &carried}, err
+	}}).Open(w.t.Context(), hypervisor.Target{Name: w.from.Name, URI: w.from.URI})
+	must(w.t, err)
+	w.t.Cleanup(func() { h.Close() })
+	return h, &carried
+}
+
+// sentByHosts returns the bytes that both hosts have put on the network.
+func (w *way) sentByHosts() (sum int64) {
+	for _, netns := range []string{w.from.Netns, w.to.Netns} {
+		out, err := exec.Command("ip", "netns", "exec", netns, "cat", "/sys/class/net/eth0/statistics/tx_bytes").Output()
+		must(w.t, err)
+		sent, err := strconv.ParseInt(strings.TrimSpace(string(out)), 10, 64)
+		must(w.t, err)
+		sum += sent
+	}
+	return sum
 }
 
 // prepareSend makes a sparse file with 16 MiB of data, a snapshot, a bitmap and an odd length, and a blank one for its
@@ -114,30 +145,27 @@ func TestSendVolumeWithinAHost(t *testing.T) {
 func TestSendVolume(t *testing.T) {
 	tier.Of(t, tier.All)
 	w, ctx, id := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context(), uuid.NewString()
-	var carried atomic.Int64
-	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
-		conn, err := dial.Libvirtd(ctx, e)
-		return meteredConn{conn, &carried}, err
-	}}).Open(ctx, hypervisor.Target{Name: "kvm1", URI: w.from.URI})
-	must(t, err)
-	defer source.Close()
+	source, carried := w.openMetered()
 	w.source = source
+	before := w.sentByHosts()
 	w.sendFile()
-	t.Logf("the connections to both hosts carried %d bytes", carried.Load())
-	if carried.Load() > 1<<20 {
-		t.Error("the file went through this process")
+	if sent := w.sentByHosts() - before; carried.Load() > 2<<20 || sent > 18<<20 {
+		t.Errorf("for 16 MiB, the hosts sent %d bytes, and this process carried %d", sent, carried.Load())
 	}
 
 	req, from, to := w.prepareSend()
 	defer w.shell(`rm $0 $1`, from, to)
-	err = source.SendVolume(ctx, id, req, func(now hypervisor.SendProgress) {
-		if !now.Comparing && now.Done == now.Total {
-			w.shell(`printf x | dd of=$0 bs=1 seek=50000000 conv=notrunc`, to)
+	var err error
+	for _, at := range []string{"100000", "5000000", "50000000"} { // in the head, in data, and in a hole
+		err = source.SendVolume(ctx, id, req, func(now hypervisor.SendProgress) {
+			if !now.Comparing && now.Done == now.Total {
+				w.shell(`printf x | dd of=$0 bs=1 seek=$1 conv=notrunc`, to, at)
+			}
+		})
+		wantError(t, "a copy with one wrong byte", err, hypervisor.ErrRefused)
+		if !strings.Contains(fmt.Sprint(err), "differs") || !w.hasNoCopiers() {
+			t.Errorf("the comparison didn't find byte %s, or a copier is left: %v", at, err)
 		}
-	})
-	wantError(t, "a copy with one wrong byte", err, hypervisor.ErrRefused)
-	if !strings.Contains(fmt.Sprint(err), "differs") || !w.hasNoCopiers() {
-		t.Errorf("the comparison didn't find the byte, or a copier is left: %v", err)
 	}
 
 	req.BandwidthMiBps = 1
@@ -147,52 +175,52 @@ func TestSendVolume(t *testing.T) {
 	eventually(t, "the copiers end by themselves", w.hasNoCopiers)
 }
 
-// connWithoutQuorum makes QEMU refuse the quorum driver, as RHEL's does.
-type connWithoutQuorum struct{ net.Conn }
-
-func (c connWithoutQuorum) Write(p []byte) (int, error) {
-	return c.Conn.Write(bytes.ReplaceAll(p, []byte(`"quorum"`), []byte(`"absent"`)))
-}
-
-func TestSendVolumeWithoutQuorum(t *testing.T) {
+// TestSendVolumeOnLesserHosts: each way of comparing stands in for the one before. RHEL's QEMU lacks the quorum driver.
+func TestSendVolumeOnLesserHosts(t *testing.T) {
 	tier.Of(t, tier.All)
 	w, ctx := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context()
-	var carried atomic.Int64
-	source, err := libvirt.New(libvirt.Options{Dial: func(ctx context.Context, e dial.Endpoint) (net.Conn, error) {
-		conn, err := dial.Libvirtd(ctx, e)
-		return meteredConn{connWithoutQuorum{conn}, &carried}, err
-	}}).Open(ctx, hypervisor.Target{Name: "kvm1", URI: w.from.URI})
-	must(t, err)
-	defer source.Close()
-	w.source = source
-	if w.sendFile(); carried.Load() > 12<<20 {
-		t.Errorf("%d bytes went through this process", carried.Load())
-	}
-
-	req, from, to := w.prepareSend()
-	defer w.shell(`rm $0 $1`, from, to)
-	sampled := false
-	err = source.SendVolume(ctx, uuid.NewString(), req, func(now hypervisor.SendProgress) {
-		if sampled = now.Sampling; !now.Comparing && now.Done == now.Total {
-			w.shell(`dd if=/dev/zero of=$0 bs=1M seek=8 count=4 conv=notrunc`, to)
+	for _, c := range []struct {
+		lacks              []string
+		noSamples, sampled bool
+		mostCarried        int64
+	}{
+		{lacks: []string{"quorum"}, mostCarried: 2 << 20},
+		{lacks: []string{"x-debug"}, mostCarried: 2 << 20},
+		{lacks: []string{"x-debug", "quorum"}, sampled: true, mostCarried: 12 << 20},
+		{lacks: []string{"x-debug", "quorum"}, noSamples: true, mostCarried: 200 << 20},
+	} {
+		source, carried := w.openMetered(c.lacks...)
+		req, from, to := w.prepareSend()
+		req.NoSamples = c.noSamples
+		must(t, source.SendVolume(ctx, uuid.NewString(), req, nil))
+		if w.shell(`cmp $0 $1`, from, to); carried.Load() > c.mostCarried {
+			t.Errorf("%+v: %d bytes went through this process", c, carried.Load())
 		}
-	})
-	wantError(t, "a copy that lacks a part", err, hypervisor.ErrRefused)
-	if !sampled || !strings.Contains(fmt.Sprint(err), "differs") || !w.hasNoCopiers() {
-		t.Errorf("no sample found the part, or a copier is left: %v", err)
+		sampled := false
+		err := source.SendVolume(ctx, uuid.NewString(), req, func(now hypervisor.SendProgress) {
+			if sampled = now.Sampling; !now.Comparing && now.Done == now.Total {
+				w.shell(`dd if=/dev/zero of=$0 bs=1M seek=10 count=4 conv=notrunc`, to)
+			}
+		})
+		wantError(t, "a copy that lacks a part", err, hypervisor.ErrRefused)
+		if sampled != c.sampled || !strings.Contains(fmt.Sprint(err), "differs") || !w.hasNoCopiers() {
+			t.Errorf("%+v: sampled is %v, the part wasn't found, or a copier is left: %v", c, sampled, err)
+		}
+		w.shell(`rm $0 $1`, from, to)
 	}
 }
 
-// TestSendVolumeSkipsHoles would take an hour if holes counted against the bandwidth.
+// TestSendVolumeSkipsHoles would take hours if holes counted against the bandwidth. They are not hashed either.
 func TestSendVolumeSkipsHoles(t *testing.T) {
 	tier.Of(t, tier.All)
 	w := newWay(t, shared.Get(t), "kvm1", "kvm2")
 	req, from, to := w.prepareSend()
-	w.shell(`truncate -s 0 $0 $1; truncate -s 4G $0`, from, to)
+	w.shell(`truncate -s 0 $0 $1; truncate -s 64G $0
+		for at in 1 9000 60000; do dd if=/dev/urandom of=$0 bs=1M seek=$at count=1 conv=notrunc; done`, from, to)
 	req.BandwidthMiBps = 1
 	must(t, w.source.SendVolume(t.Context(), uuid.NewString(), req, func(now hypervisor.SendProgress) {
-		if now.Sampling {
-			t.Error("QEMU refused the comparison")
+		if now.Comparing && now.Total > 4<<20 || now.Sampling {
+			t.Errorf("the comparison of 3 MiB is %+v", now)
 		}
 	}))
 	w.shell(`qemu-img compare -f raw -F raw $0 $1; [ $(du -m $1 | cut -f1) -lt 20 ]; rm $0 $1`, from, to)

@@ -10,13 +10,19 @@ import (
 // spreadSamples is the number of equal parts of a file from each of which compareSamples takes a block.
 const spreadSamples = 64
 
-// compareSamples compares blocks of a range through this process, where QEMU can't compare all of it. Neither libvirt
-// nor QEMU has a call for a checksum.
+// compareSamples compares blocks of a range through this process, where QEMU can neither compare nor hash all of it.
+// With NoSamples, those are all its blocks.
 func (s *sending) compareSamples(ctx context.Context, offset, length int64) error {
-	blocks := sampleBlocks(length / edgeBytes)
+	size, blocks := int64(edgeBytes), sampleBlocks(length/edgeBytes)
+	if s.NoSamples {
+		size, blocks = mostStreamed, nil
+		for block := int64(0); block*size < length; block++ {
+			blocks = append(blocks, block)
+		}
+	}
 	for i, block := range blocks {
-		at := offset + block*edgeBytes
-		original, err := s.h.readRange(ctx, s.from, at, edgeBytes)
+		at := offset + block*size
+		original, err := s.h.readRange(ctx, s.from, at, min(size, offset+length-at))
 		if err != nil {
 			return err
 		}
@@ -24,7 +30,7 @@ func (s *sending) compareSamples(ctx context.Context, offset, length int64) erro
 			return err
 		}
 		s.report(hypervisor.SendProgress{
-			Comparing: true, Sampling: true, Done: int64(i+1) * edgeBytes, Total: int64(len(blocks)) * edgeBytes,
+			Comparing: true, Sampling: !s.NoSamples, Done: int64(i+1) * size, Total: int64(len(blocks)) * size,
 		})
 	}
 	return nil

@@ -29,6 +29,7 @@ type transferred struct {
 	ref    golibvirt.StorageVol // zero for Ceph, which has no streams
 	length int64                // before the transfer, or unmeasured
 
+	isHashed   bool // its copier is to compute checksums
 	isSnapshot bool // of Ceph; length is then that of its volume, which may have grown since
 }
 
@@ -95,6 +96,7 @@ func (h *host) upload(ctx context.Context, u *upload) (err error) {
 			return err
 		}
 	}
+	u.to.isHashed = u.isCompared && u.size > worthSums
 	if err := h.onWay(ctx, u.to, writing, isSmall, u.run); err != nil || !u.isCompared {
 		return err
 	}

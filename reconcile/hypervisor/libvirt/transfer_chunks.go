@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
 )
 
 // volumeBytes is access to a volume's file or device, whatever its format. Package nbd has the contracts.
@@ -23,10 +25,11 @@ type volumeBytes interface {
 
 // way is how a transfer reaches its volume.
 type way struct {
-	chunkBytes  int64
-	parallel    int  // chunks that are under way at once
-	hidesErrors bool // a write may seem to succeed although it has failed
+	chunkBytes  int64 // the most that one request carries
+	parallel    int   // chunks that are under way at once
+	hidesErrors bool  // a write may seem to succeed although it has failed
 	open        func(fn func(volumeBytes) error) error
+	hash        hasher // of what was written; may be nil
 	// resize sets the length of a file that isn't open. It is nil where writes extend a file, or nothing can.
 	resize func(length int64) error
 }
@@ -99,17 +102,21 @@ const flushedBytes = 64 << 20
 // writeChunks writes the content from one offset up to another, or to its end. It returns how far it has come.
 func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, error) {
 	group, failed := errgroup.WithContext(context.Background())
-	buffers := make(chan []byte, by.parallel)
-	for range by.parallel {
+	size, parallel, checks := by.chunkBytes, by.parallel, &checker{volume: to, hash: by.hash}
+	if by.hash != nil {
+		size, parallel = checkedBytes, checkedAtOnce
+	}
+	buffers := make(chan []byte, parallel)
+	for range parallel {
 		buffers <- nil
 	}
 	for isEnded := false; !isEnded && at < end; {
-		buffer, offset, length := <-buffers, at, min(by.chunkBytes, end-at)
+		buffer, offset, length := <-buffers, at, min(size, end-at)
 		if failed.Err() != nil {
 			break
 		}
 		if buffer == nil {
-			buffer = make([]byte, 2*wholeSectors(length)) // The second half is for reading back.
+			buffer = make([]byte, wholeSectors(length))
 		}
 		n, err := io.ReadFull(u.content, buffer[:length])
 		if u.source.failure() != nil || errors.Is(err, context.Canceled) {
@@ -124,7 +131,7 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		}
 		group.Go(func() error {
 			defer func() { buffers <- buffer }()
-			err := u.writeChunk(by, to, buffer[:n], buffer[len(buffer)-n:], offset)
+			err := u.writeChecked(by, to, checks, buffer[:n], offset)
 			if err == nil && offset > 0 && offset%flushedBytes == 0 {
 				return to.Flush()
 			}
@@ -134,28 +141,47 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 	return at, group.Wait()
 }
 
+// writeChecked writes some chunks, and verifies them if that is needed.
+func (u *upload) writeChecked(by way, to volumeBytes, checks *checker, p []byte, offset int64) error {
+	at, isNewHole := offset, true
+	for chunk := range slices.Chunk(p, int(by.chunkBytes)) {
+		isNew, err := u.writeChunk(to, chunk, at)
+		if err != nil {
+			return err
+		}
+		at, isNewHole = at+int64(len(chunk)), isNewHole && isNew
+	}
+	if isNewHole || !u.isCompared && !by.hidesErrors || isZeros(p) && isHole(to, offset, int64(len(p))) {
+		return nil
+	}
+	return checks.check(p, offset)
+}
+
 // newTables is more than the tables of an empty qcow2 disk take, which are all that a new file has.
 const newTables = 64 << 20
 
-// writeChunk leaves zeros out where the file has them already. The last chunk gives a file its length.
-func (u *upload) writeChunk(by way, to volumeBytes, chunk, stored []byte, at int64) (err error) {
+// writeChunk leaves zeros out where the file has them already. The last chunk gives a file its length. It reports
+// whether the chunk is a hole beyond the file's former end.
+func (u *upload) writeChunk(to volumeBytes, chunk []byte, at int64) (isNewHole bool, err error) {
 	length := int64(len(chunk))
 	switch {
-	case u.size == hypervisor.UntilEOF, at+length >= u.size, bytes.Count(chunk, []byte{0}) < len(chunk):
+	case u.size == hypervisor.UntilEOF, at+length >= u.size, !isZeros(chunk):
 		_, err = to.WriteAt(chunk, at)
 	case u.to.isFile() && u.to.length != unmeasured && at >= u.to.length:
-		return nil
+		return true, nil
 	case !u.to.isFile() || !u.isCompared || at < newTables:
 		err = to.Zero(at, length)
 	}
-	if err != nil || !u.isCompared && !by.hidesErrors {
-		return err
-	}
-	n, err := to.ReadAt(stored, at)
-	if errors.Is(err, errShortFile) || err == nil && !bytes.Equal(chunk, stored[:n]) {
-		return fmt.Errorf("%w: somewhere in the %d bytes at %d", errReadBackDiffers, length, at)
-	}
-	return err
+	return false, err
+}
+
+func isZeros(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
+
+// isHole reports whether a copier knows that a range of its volume reads as zeros. It is false for any other volume.
+func isHole(v volumeBytes, offset, length int64) bool {
+	var data extents
+	c, isServed := v.(*nbd.Client)
+	return isServed && c.Extents(nbd.Allocation, offset, length, data.addData) == nil && len(data) == 0
 }
 
 // checkNothingIsLeft fails if the source or the file goes on beyond the bytes that were sent.

@@ -29,13 +29,15 @@ var errNotServed = fmt.Errorf("%w: no copier serves the volume", hypervisor.ErrU
 // onServedBytes runs a transfer through a copier that serves the volume over NBD.
 func (h *host) onServedBytes(ctx context.Context, v transferred, d direction, transfer func(way) error) error {
 	var hasBegun atomic.Bool
-	disks := []domainxml.CopierSource{{Path: v.path, ReadOnly: d == reading, Sparse: d == writing, Served: true}}
 	// The copier's own connection has no time limits, and its start and its resizes wait for the storage too.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	late := errSilentQEMU(h.opts.MeasureTimeout)
 	deadline := time.AfterFunc(h.opts.MeasureTimeout, func() { cancel(late) })
 	defer deadline.Stop()
+	if !v.isFile() {
+		ctx = h.apartIfOnCeph(ctx, "", v.path)
+	}
 	serve := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		defer deadline.Stop()
 		by, err := h.serveBytes(ctx, monitor{rpc, dom}, v, d, func() (done func()) {
@@ -48,22 +50,7 @@ func (h *host) onServedBytes(ctx context.Context, v transferred, d direction, tr
 		}
 		return transfer(by)
 	}
-	var err error
-	switch {
-	case v.isFile():
-		var id uuid.UUID
-		if id, err = h.reserveTransferCopier(ctx); err == nil {
-			err = h.onLastingCopier(ctx, id, disks, serve)
-		}
-	case d == reading:
-		ctx = h.apartIfOnCeph(ctx, "", v.path)
-		err = h.onCopier(ctx, h.helperID(), disks, serve)
-	default:
-		ctx = h.apartIfOnCeph(ctx, "", v.path)
-		if err = h.endCopier(ctx, copierID(v.path)); err == nil { // An abandoned upload must not go on.
-			err = h.onCopier(ctx, copierID(v.path), disks, serve)
-		}
-	}
+	err := h.onTransferCopier(ctx, v, d, serve)
 	if err != nil && context.Cause(ctx) == late {
 		return late
 	}
@@ -75,6 +62,32 @@ func (h *host) onServedBytes(ctx context.Context, v transferred, d direction, tr
 		return fmt.Errorf("%w: a temporary object has vanished: %v", hypervisor.ErrAborted, err)
 	}
 	return err
+}
+
+// onTransferCopier starts the copier that suits a transfer, and calls fn with it.
+func (h *host) onTransferCopier(
+	ctx context.Context, v transferred, d direction, fn func(*golibvirt.Libvirt, golibvirt.Domain) error,
+) (err error) {
+	id, start := copierID(v.path), h.onCopier
+	switch {
+	case v.isFile():
+		start = h.onLastingCopier
+		id, err = h.reserveTransferCopier(ctx)
+	case d == reading:
+		id = h.helperID()
+	default:
+		err = h.endCopier(ctx, id) // An abandoned upload must not go on.
+	}
+	if err != nil {
+		return err
+	}
+	defer h.busyCopiers.Delete(id)
+	run := func(disks []domainxml.CopierSource) error { return start(ctx, id, disks, fn) }
+	disk := domainxml.CopierSource{Path: v.path, ReadOnly: d == reading, Sparse: d == writing, Served: true}
+	if v.isHashed {
+		return h.withFramesIfAny(ctx, id, disk, run)
+	}
+	return run([]domainxml.CopierSource{disk})
 }
 
 // reserveTransferCopier returns the first UUID of a series that no copier has, so that log files and security profiles
@@ -121,13 +134,16 @@ func (h *host) serveBytes(
 		err = nodesErr
 	}
 	by.chunkBytes, by.parallel = servedChunkBytes, servedChunks
+	if v.isHashed {
+		by.hash = h.writtenHasher(ctx, qemu, node)
+	}
 	by.open = func(fn func(volumeBytes) error) error {
 		if err := qemu.AddExport(node, d == writing); err != nil {
 			return err
 		}
 		isOpened, id := false, uuidText(m.dom.UUID)
 		limits := exportLimits{request: h.opts.TransferIdle, flush: h.opts.MeasureTimeout} // See flushedBytes.
-		err := h.withExportWithin(ctx, limits, id, socket, storagexml.Export, nil, func(c *nbd.Client) error {
+		err := h.withExportWithin(ctx, limits, id, socket, storagexml.Export, withAllocation, func(c *nbd.Client) error {
 			defer begin()()
 			if isOpened = true; d == reading && !v.isSnapshot && c.Size() != (v.length+511)/512*512 {
 				return fmt.Errorf("%w: its length has just changed", hypervisor.ErrAborted)

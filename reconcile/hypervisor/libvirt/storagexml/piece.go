@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/novaplan/novaplan/internal/qcow2"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -62,22 +63,27 @@ func newHeader(clusterBits uint32, size, l1, refcounts uint64) qcow2.Header {
 }
 
 // HashPiece returns the SHA-256 of the piece of a node that begins at offset, which is HeadBytes or more. Its length is
-// that of the n-th Frame in the node frames. Beyond its end, a node reads as zeros.
-func (m Monitor) HashPiece(node string, offset int64, frames string, n int) (string, error) {
+// that of the n-th Frame in the node frames. It reads as zeros beyond the node's end, and beyond limit bytes unless that
+// is 0. Others may write to the rest of the node meanwhile, and hash pieces at other offsets.
+func (m Monitor) HashPiece(node string, offset, limit int64, frames string, n int) (string, error) {
+	name := fmt.Sprintf("np-piece-%x", offset)
+	window := object{"driver": "raw", "file": node, "offset": offset - hypervisor.HeadBytes, "force-share": true}
+	if limit > 0 {
+		window["size"] = hypervisor.HeadBytes + limit
+	}
 	err := m.run("blockdev-add", object{
-		"driver": "qcow2", "node-name": "np-piece", "read-only": true, "backing": nil, "file": object{
-			"driver":  "qcow2",
-			"file":    object{"driver": "raw", "file": frames, "offset": n * FrameBytes},
-			"backing": object{"driver": "raw", "file": node, "offset": offset - hypervisor.HeadBytes},
+		"driver": "qcow2", "node-name": name, "read-only": true, "backing": nil, "file": object{
+			"driver": "qcow2", "backing": window,
+			"file": object{"driver": "raw", "file": frames, "offset": n * FrameBytes},
 		},
 	})
 	if err != nil {
 		return "", err
 	}
 	var result struct{ SHA256 string }
-	err = m.Execute(`{"execute":"x-debug-block-dirty-bitmap-sha256","arguments":{"node":"np-piece","name":"piece"}}`,
+	err = m.Execute(`{"execute":"x-debug-block-dirty-bitmap-sha256","arguments":{"node":"`+name+`","name":"piece"}}`,
 		&result)
-	return result.SHA256, errors.Join(err, m.run("blockdev-del", object{"node-name": "np-piece"}))
+	return result.SHA256, errors.Join(err, m.run("blockdev-del", object{"node-name": name}))
 }
 
 // object is an object of JSON.
