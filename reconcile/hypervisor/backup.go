@@ -46,16 +46,13 @@ const MarkPrefix = "novaplan-"
 // DiskCopy is a disk to back up.
 type DiskCopy struct {
 	Path string
-	To   string // the path of an empty qcow2 volume of the same size
+	To   string // the path of an empty qcow2 volume of the same size, without a backing file
 	// Since asks for the blocks that were written since that mark only. If the mark is missing or can't be trusted, the
 	// whole disk is copied.
 	Since string
 	// MarkInMemory lets a writable raw disk have marks too. They last as long as one QEMU keeps the disk open, and see
 	// only what that writes.
 	MarkInMemory bool
-	// SkipHoles lets BackUpDisks leave out the holes of a qcow2 disk without a backing file, if it copies the whole disk.
-	// Otherwise To notes each as zeros, which takes minutes and 128 MiB for each TiB.
-	SkipHoles bool
 	// NoQuiesce leaves the guest's file systems unfrozen, if any disk of the call has it.
 	NoQuiesce bool
 	// BytesPerSecond limits the data that BackUpDisks writes, unless it is 0. The disks of a call share their sum.

@@ -174,7 +174,7 @@ func (rd *round) read(ctx context.Context, rooms []hostwork.Room, fn readFunc) (
 			}
 			empty = append(empty, v)
 			copies = append(copies, hypervisor.DiskCopy{
-				Path: d.from.Path(), To: rd.scratchRef(next.Token, n).Path(), Since: d.since, SkipHoles: true,
+				Path: d.from.Path(), To: rd.scratchRef(next.Token, n).Path(), Since: d.since,
 				NoQuiesce: rules == nil || !rules.Quiesce,
 			})
 		}

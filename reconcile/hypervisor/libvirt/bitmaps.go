@@ -27,12 +27,11 @@ type backupCopy struct {
 	to    string // an empty qcow2 file
 	since string // the bitmap of an incremental copy, or ""
 
-	speed    int64  // with which a job of our own begins; see pushPace
-	inMemory bool   // its marks are; see bitmaps_memory.go
-	node     string // QEMU's name for the disk; see vetInMemory
-	// skipsHoles has a job of our own copy only the clusters of the disk's file; see vetSkipping.
-	skipsHoles bool
-	isVersion2 bool // its qcow2 file is, and can't hold a bitmap; see vetVersions
+	speed      int64  // with which a job of our own begins; see pushPace
+	inMemory   bool   // its marks are; see bitmaps_memory.go
+	node       string // QEMU's name for the disk; see vetInMemory
+	skipsHoles bool   // see disk_push.go
+	isVersion2 bool   // its qcow2 file is, and can't hold a bitmap; see vetVersions
 }
 
 func newBackupCopy(open openDisk, want hypervisor.DiskCopy) backupCopy {
@@ -96,20 +95,13 @@ func (d bitmaps) vetVersions(copies []backupCopy) error {
 	return err
 }
 
-// begin starts a backup job for vetted copies, and at the same instant a bitmap called mark in each disk that can have
-// one. The caller must call forget afterwards, also after an error.
-func (d bitmaps) begin(copies []backupCopy, mark string) error {
-	if needsOwnJobs(copies) {
-		return d.beginOwnJobs(copies, mark)
-	}
-	return d.beginJob(copies, mark, encodeBackup(copies))
-}
-
-// beginPull is begin for a job in pull mode. server is the XML element of its NBD server. See also exportChanges.
+// beginPull is beginJob in pull mode. server is the XML element of its NBD server. See also exportChanges.
 func (d bitmaps) beginPull(copies []backupCopy, mark, server string) error {
 	return d.beginJob(copies, mark, encodePull(copies, server))
 }
 
+// beginJob starts a backup job for vetted copies, and at the same instant a bitmap called mark in each disk that can
+// have one, unless mark is "". With a mark, the caller must call forget afterwards, also after an error.
 func (d bitmaps) beginJob(copies []backupCopy, mark, job string) error {
 	if err := d.markInMemory(copies, mark); err != nil {
 		return err
@@ -119,7 +111,7 @@ func (d bitmaps) beginJob(copies []backupCopy, mark, job string) error {
 		if c.inMemory {
 			continue
 		}
-		if c.isMarkable() && !c.isVersion2 {
+		if c.isMarkable() && !c.isVersion2 && mark != "" {
 			markable = append(markable, c.dev)
 		}
 		if c.since != "" {

@@ -3,12 +3,9 @@ package libvirt
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
-	"html"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
@@ -16,9 +13,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// libvirt's job in push mode can't use a mark in memory or skip holes, and a confined QEMU opens only the files that
-// libvirt has labelled for it. So libvirt gets a job in pull mode whose scratch files are the targets, and jobs of our
-// own fill them. Ours begin in one transaction, which is the instant of the backup.
+// libvirt's job in push mode can't use a mark in memory, or skip the holes of some of its disks. And a confined QEMU
+// opens only the files that libvirt has labelled for it. So libvirt gets a job in pull mode whose scratch files are the
+// targets, and jobs of our own fill them. Ours begin in one transaction, which is the instant of the backup.
 //
 // libvirt's job adds the old content of each block that the guest overwrites. If that happened before our instant, the
 // block is dirty and our job replaces it. Otherwise it is what the block held at our instant.
@@ -27,59 +24,12 @@ import (
 // job have the target's own node.
 const pushPrefix = "np-to-"
 
-// needsOwnJobs reports whether libvirt can't push these vetted copies.
-func needsOwnJobs(copies []backupCopy) bool {
-	return slices.ContainsFunc(copies, func(c backupCopy) bool { return c.usesMemory() || c.skipsHoles })
-}
-
-// skipHolesFrom is the size from which a disk's holes take libvirt's job long enough to be worth our own.
-const skipHolesFrom = 8 << 30
-
-// vetSkipping follows vet. It sets skipsHoles in the whole copies that want it and can have it, and then node in all.
-func (d bitmaps) vetSkipping(copies []backupCopy, wanted []hypervisor.DiskCopy) error {
-	var large []*backupCopy
-	for i := range copies {
-		if c := &copies[i]; wanted[i].SkipHoles && c.since == "" && c.isMarkable() {
-			size, err := diskSize(d.rpc, d.dom, c.dev)
-			if err != nil {
-				return err
-			}
-			if size >= skipHolesFrom {
-				large = append(large, c)
-			}
-		}
-	}
-	if len(large) == 0 {
-		return nil
-	}
-	disks, nodes, err := d.listDisks()
-	if err != nil {
-		return err
-	}
-	for i := range copies {
-		c := &copies[i]
-		c.node = topNode(nodes, disks[c.dev].Node)
-		if c.node == "" {
-			return nil
-		}
-	}
-	for _, c := range large {
-		c.skipsHoles = disks[c.dev].StandsAlone
-	}
-	return nil
-}
-
-// beginOwnJobs is begin for copies that need our jobs. It may clear since.
-func (d bitmaps) beginOwnJobs(copies []backupCopy, mark string) error {
+// beginOwnJobs is beginPull for copies that need our jobs. It may clear since.
+func (d bitmaps) beginOwnJobs(copies []backupCopy, mark, server string) error {
 	if err := d.vetLayers(copies); err != nil {
 		return err
 	}
-	socket, err := monitor(d).privateSocket(rand.Text()[:16] + ".sock") // No other guest may guess it.
-	if err != nil {
-		return err
-	}
-	server := `<server transport="unix" socket="` + html.EscapeString(socket) + `"/>`
-	if err := d.beginPull(copies, mark, server); err != nil { // Nobody connects to the server.
+	if err := d.beginPull(copies, mark, server); err != nil {
 		return err
 	}
 	var actions []arguments
@@ -99,12 +49,12 @@ func (d bitmaps) beginOwnJobs(copies []backupCopy, mark string) error {
 		}
 		if c.since != "" { // The mark stays as it is, because this backup may never be recorded.
 			job["sync"], job["bitmap"], job["bitmap-mode"] = "bitmap", c.since, "never"
-		} else if c.skipsHoles {
+		} else if c.skipsHoles { // The data of its backing files is cached afterwards.
 			job["sync"] = "top"
 		}
 		actions = append(actions, arguments{"type": "blockdev-backup", "data": job})
 	}
-	err = d.run("transaction", arguments{"actions": actions})
+	err := d.run("transaction", arguments{"actions": actions})
 	if errors.Is(err, hypervisor.ErrAborted) { // Without the marks, the next attempt needs no such jobs.
 		for _, c := range copies {
 			err = errors.Join(err, d.dropFromMemory([]string{c.since}))
@@ -172,19 +122,15 @@ func (d bitmaps) pollOwnJobs(copies []backupCopy, progress func(hypervisor.JobPr
 	return !slices.ContainsFunc(jobs, pushJob.isRunning), nil
 }
 
-// awaitOwnJobs waits until the targets are complete and closed.
-func (h *host) awaitOwnJobs(
-	ctx context.Context, dom golibvirt.Domain, copies []backupCopy, progress func(hypervisor.JobProgress),
-) error {
-	var run atomic.Int32 // The domain has another ID after each start.
-	err := h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
-		now, err := rpc.DomainLookupByUUID(dom.UUID)
-		if err != nil {
-			return false, err
-		}
-		run.Store(now.ID)
-		return bitmaps{rpc, dom}.pollOwnJobs(copies, progress)
+// whilePulling calls fill, and then ends the job in pull mode that has a copy. It waits until the targets are closed.
+func (h *host) whilePulling(ctx context.Context, dom golibvirt.Domain, c backupCopy, fill func() error) error {
+	// The domain has another ID after each start.
+	run, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
+		return rpc.DomainLookupByUUID(dom.UUID)
 	})
+	if err == nil {
+		err = fill()
+	}
 	if reply.HasCode(err, golibvirt.ErrNoDomainBackup, golibvirt.ErrOperationInvalid) {
 		err = errCopyEnded
 	}
@@ -194,7 +140,7 @@ func (h *host) awaitOwnJobs(
 		defer cancel()
 	}
 	abort := func(d bitmaps) error {
-		if _, err := d.targetNode(copies[0]); err != nil { // It may be another job by now.
+		if _, err := d.targetNode(c); err != nil { // It may be another job by now.
 			return err
 		}
 		return d.rpc.DomainAbortJob(dom)
@@ -211,7 +157,7 @@ func (h *host) awaitOwnJobs(
 			return false, err
 		}
 		now, err := rpc.DomainLookupByUUID(dom.UUID)
-		if err == nil && now.ID != run.Load() {
+		if err == nil && now.ID != run.ID {
 			err = errCopyEnded
 		}
 		return true, err

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"encoding/xml"
 	"fmt"
+	"html"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
@@ -79,6 +80,11 @@ type backupFileXML struct {
 }
 
 func encodeBackup(copies []backupCopy) string { return backupXML{Mode: "push"}.encode(copies) }
+
+// serverXML returns the element for the NBD server of a job in pull mode.
+func serverXML(socket string) string {
+	return `<server transport="unix" socket="` + html.EscapeString(socket) + `"/>`
+}
 
 func encodePull(copies []backupCopy, server string) string {
 	return backupXML{Mode: "pull", Server: server}.encode(copies)

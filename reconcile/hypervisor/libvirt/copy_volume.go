@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // volumeCopy is one run of CopyVolume.
@@ -18,6 +19,7 @@ type volumeCopy struct {
 	hypervisor.VolumeCopy
 	h        *host
 	id       string
+	isBlank  bool // the target is a qcow2 file that has never had data
 	progress func(hypervisor.SendProgress)
 }
 
@@ -29,14 +31,16 @@ func (h *host) CopyVolume(
 	if progress == nil {
 		progress = func(hypervisor.SendProgress) {}
 	}
-	c, action := volumeCopy{req, h, id, progress}, "fill "+req.To.Path
+	c, action := volumeCopy{VolumeCopy: req, h: h, id: id, progress: progress}, "fill "+req.To.Path
 	if c.From.Path == c.To.Path {
 		return h.failAs(action, hypervisor.ErrRefused, "it is its own source")
 	}
-	bytes, err := h.measureTarget(ctx, c.To)
+	target, err := h.volumeAt(ctx, c.To.Path)
 	if err != nil {
 		return err
 	}
+	bytes := sizeOf(target, c.To.Format)
+	c.isBlank = c.To.Format == "qcow2" && isBlank(target)
 	from := domainxml.CopierSource{Path: c.From.Path, Format: c.From.Format, Backing: c.Below, ReadOnly: true}
 	to := domainxml.CopierSource{Path: c.To.Path, Format: c.To.Format}
 	switch {
@@ -52,9 +56,10 @@ func (h *host) CopyVolume(
 	return h.failChange(action, err)
 }
 
-// mirror writes all of the target, and checks it.
+// mirror gives the target the content of a disk, and checks it.
 func (c volumeCopy) mirror(ctx context.Context, from, to domainxml.CopierSource, bytes int64) error {
-	err := c.h.withStaging(ctx, copierID(c.id), func(s staging) error { return s.fill(ctx, from, to, bytes, c.reportJob) })
+	job := mirrorJob{bytes: bytes, skipsHoles: c.isBlank && c.Bytes > 0 && hypervisor.TypeOf(from.Path).Traits().Files}
+	err := c.h.withStaging(ctx, copierID(c.id), func(s staging) error { return s.fill(ctx, from, to, job, c.reportJob) })
 	if err != nil {
 		return err
 	}
@@ -70,36 +75,43 @@ func (c volumeCopy) check(ctx context.Context, from, to domainxml.CopierSource) 
 	return c.compare(ctx, []domainxml.CopierSource{from, to})
 }
 
-// measureTarget returns the size of a volume that is to be filled.
-func (h *host) measureTarget(ctx context.Context, to hypervisor.Content) (int64, error) {
-	volume, err := h.volumeAt(ctx, to.Path)
-	if to.Format != "qcow2" && volume.FileBytes > 0 { // libvirt guesses the format from the content.
-		return wholeSectors(volume.FileBytes), err
+// sizeOf returns the size of the disk in a volume that has a format.
+func sizeOf(v hypervisor.Volume, format string) int64 {
+	if format != "qcow2" && v.FileBytes > 0 { // libvirt guesses the format from the content.
+		return wholeSectors(v.FileBytes)
 	}
-	return volume.Bytes, err
+	return v.Bytes
+}
+
+// isBlank reports whether a qcow2 file has no backing file, and no room for more than a new one has: a cluster each for
+// its header, its table and its block of reference counts, and its L1 table.
+func isBlank(v hypervisor.Volume) bool {
+	const cluster = hypervisor.ClusterBytes
+	const l1Span = cluster / 8 * cluster / 8 * cluster // what one cluster of the L1 table maps
+	return v.BackingPath == "" && v.FileBytes > 0 && v.FileBytes <= (3+(v.Bytes+l1Span-1)/l1Span)*cluster
 }
 
 func (h *host) volumeAt(ctx context.Context, file string) (hypervisor.Volume, error) {
 	return h.GetVolume(ctx, hypervisor.Pool{Path: path.Dir(file)}, path.Base(file))
 }
 
-// fill copies a volume, or zeros if it has no path, into one that is bytes long. QEMU mirrors only between disks of
-// equal size, so it copies an empty overlay of that size, which also keeps it from writing to the source.
+// fill copies a volume, or zeros if it has no path, into one that is job.bytes long. QEMU mirrors only between disks
+// of equal size, so it copies an empty overlay of that size, which also keeps it from writing to the source.
 func (s staging) fill(
-	ctx context.Context, from, to domainxml.CopierSource, bytes int64, progress func(hypervisor.JobProgress),
+	ctx context.Context, from, to domainxml.CopierSource, job mirrorJob, progress func(hypervisor.JobProgress),
 ) error {
-	return s.withFile(ctx, "qcow2", bytes, func(overlay domainxml.CopierSource, _ golibvirt.StorageVol) error {
+	return s.withFile(ctx, "qcow2", job.bytes, func(overlay domainxml.CopierSource, _ golibvirt.StorageVol) error {
 		if from.Path != "" {
 			overlay.Base = &from
 		}
-		return s.h.copyByMirror(ctx, s.id, overlay, to, bytes, progress)
+		return s.h.copyByMirror(ctx, s.id, overlay, to, job, progress)
 	})
 }
 
 // copyByMirror has a temporary domain mirror a temporary file. QEMU flushes the target before it calls a mirror ready,
 // and nothing writes to the source, so the copy is then complete.
 func (h *host) copyByMirror(
-	ctx context.Context, id uuid.UUID, from, to domainxml.CopierSource, bytes int64,
+	ctx context.Context, id uuid.UUID, from, to domainxml.CopierSource, job mirrorJob,
 	progress func(hypervisor.JobProgress),
 ) error {
 	target, err := h.withLogins(ctx, to.MirrorXML())
@@ -112,11 +124,12 @@ func (h *host) copyByMirror(
 		// An AppArmor profile covers the backing files in a header only for a disk whose XML names none.
 		disks = append(disks, domainxml.CopierSource{Path: from.Base.Path, Format: "qcow2", ReadOnly: true})
 	}
-	begin := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		params := []golibvirt.TypedParam{bufferParam(bytes, 0)}
+	job.disks, job.to = disks, to.Path
+	job.begin = func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		params := []golibvirt.TypedParam{bufferParam(job.bytes, 0)}
 		return rpc.DomainBlockCopy(dom, domainxml.CopierDisk(0), target, params, mirrorFlags)
 	}
-	return h.runMirror(ctx, id, mirrorJob{disks: disks, to: to.Path, bytes: bytes, begin: begin}, progress)
+	return h.runMirror(ctx, id, job, progress)
 }
 
 // mirrorJob is a job that writes the first disk of a copier into a volume.
@@ -125,6 +138,8 @@ type mirrorJob struct {
 	to    string
 	bytes int64
 	begin func(*golibvirt.Libvirt, golibvirt.Domain) error
+	// skipsHoles says that the volume is a blank qcow2 file, in which a mirror would note each hole as zeros.
+	skipsHoles bool
 }
 
 // runMirror starts a copier, and ends it when its job is ready.
@@ -142,6 +157,9 @@ func (h *host) runMirror(
 		if err := checkBaseFits(rpc, dom, from); err != nil {
 			return err
 		}
+		if isDone, err := h.pushData(ctx, rpc, dom, job, progress); isDone || err != nil {
+			return err
+		}
 		if err := job.begin(rpc, dom); err != nil {
 			return err
 		}
@@ -156,6 +174,27 @@ func (h *host) runMirror(
 		return h.explainMirror(ctx, job.to, err)
 	}
 	return nil
+}
+
+// pushData takes the place of a job that skips holes, if the disk is large and the host is able to.
+func (h *host) pushData(
+	ctx context.Context, rpc *golibvirt.Libvirt, dom golibvirt.Domain, job mirrorJob,
+	progress func(hypervisor.JobProgress),
+) (isDone bool, err error) {
+	if !job.skipsHoles || job.bytes < skipHolesFrom {
+		return false, nil
+	}
+	disk := openDisk{dev: domainxml.CopierDisk(0), CopierSource: job.disks[0]}
+	push, err := h.preparePush(ctx, dom, []backupCopy{{openDisk: disk, to: job.to}})
+	if err != nil || !push.copies[0].skipsHoles {
+		return false, err
+	}
+	if err := push.begin(rpc, ""); reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return true, push.await(ctx, nil, progress)
 }
 
 // checkBaseFits refuses an overlay that would cut off the end of its base.

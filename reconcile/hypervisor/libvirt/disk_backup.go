@@ -32,12 +32,13 @@ func (h *host) BackUpDisks(
 		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vet(copies) }); err != nil {
 			return err
 		}
-		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vetSkipping(copies, disks) }); err != nil {
+		push, err := h.preparePush(ctx, dom, copies)
+		if err != nil {
 			return err
 		}
 		done.Quiesced, err = h.atInstant(ctx, dom, disks, func() error {
 			return h.do(ctx, func(rpc *golibvirt.Libvirt) error { // A frozen guest must not wait for a flush.
-				return bitmaps{rpc: rpc, dom: dom}.begin(copies, mark)
+				return push.begin(rpc, mark)
 			})
 		})
 		if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
@@ -49,14 +50,7 @@ func (h *host) BackUpDisks(
 		for _, c := range copies {
 			done.Incremental = append(done.Incremental, c.since != "")
 		}
-		defer h.pacePush(ctx, dom, disks)()
-		if needsOwnJobs(copies) {
-			return h.awaitOwnJobs(ctx, dom, copies, progress)
-		}
-		for _, c := range copies {
-			h.keepSparse(ctx, dom, c.Path, c.to)
-		}
-		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
+		return push.await(ctx, disks, progress)
 	})
 	return done, err
 }

@@ -12,10 +12,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
-// CopyDisk implements hypervisor.Domains with a backup job in push mode: QEMU copies the disk as it was when the job
+// CopyDisk implements hypervisor.Domains with a backup job: QEMU copies the disk as it was when the job
 // began, regardless of later writes. A stopped domain has no QEMU, so a paused one is started just for its disk, and
 // ends with the connection. libvirt's own volume cloning is avoided because it blocks all other work in the pool.
 func (h *host) CopyDisk(
@@ -37,10 +36,11 @@ func (h *host) copyActiveDisk(
 	if traits := hypervisor.TypeOf(to).Traits(); !traits.Files { // A backup job can't write there.
 		return h.mirrorDisk(ctx, dom, disk.dev, hypervisor.Content{Path: to, Format: traits.Format}, progress)
 	}
-	begin := func(rpc *golibvirt.Libvirt) error {
-		return rpc.DomainBackupBegin(dom, storagexml.EncodeBackup(disk.dev, to), nil,
-			golibvirt.DomainBackupBeginReuseExternal)
+	push, err := h.preparePush(ctx, dom, []backupCopy{{openDisk: disk, to: to}})
+	if err != nil {
+		return false, err
 	}
+	begin := func(rpc *golibvirt.Libvirt) error { return push.begin(rpc, "") }
 	quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.do(ctx, begin) })
 	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
 		return h.mirrorDisk(ctx, dom, disk.dev, hypervisor.Content{Path: to, Format: "qcow2"}, progress)
@@ -48,12 +48,7 @@ func (h *host) copyActiveDisk(
 	if err != nil {
 		return false, err
 	}
-	h.keepSparse(ctx, dom, disk.Path, to)
-	limited := []hypervisor.DiskCopy{{To: to, BytesPerSecond: bytesPerSecond}}
-	defer h.pacePush(ctx, dom, limited)()
-	return quiesced, h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
-		return pollBackup(rpc, dom, progress)
-	})
+	return quiesced, push.await(ctx, []hypervisor.DiskCopy{{To: to, BytesPerSecond: bytesPerSecond}}, progress)
 }
 
 // withCopier calls fn with a temporary, paused domain that has these disks. QEMU's locks on the files keep their guest

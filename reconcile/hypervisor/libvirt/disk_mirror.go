@@ -49,7 +49,7 @@ func (h *host) startMirror(
 		if err == nil && size < volume.Bytes {
 			rest := domainxml.CopierSource{Path: to.Path, Offset: size, Length: volume.Bytes - size}
 			target.Length, err = size, h.withStaging(ctx, copierID(to.Path), func(s staging) error {
-				return s.fill(ctx, domainxml.CopierSource{}, rest, rest.Length, nil)
+				return s.fill(ctx, domainxml.CopierSource{}, rest, mirrorJob{bytes: rest.Length}, nil)
 			})
 		}
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"html"
 	"io"
 	"slices"
 	"strings"
@@ -202,7 +201,7 @@ func (s *streaming) pull(
 	if err != nil {
 		return err
 	}
-	err = begin(`<server transport="unix" socket="` + html.EscapeString(socket) + `"/>`)
+	err = begin(serverXML(socket))
 	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
 		return fmt.Errorf("%w: %s: %s", hypervisor.ErrUnsupported, backupVersions, err)
 	}

@@ -133,6 +133,8 @@ type host struct {
 	cephLogins func(ctx context.Context, pool string) (hypervisor.CephLogin, error)
 	helpers    atomic.Uint32 // see helperID
 
+	hasConnected atomic.Bool // a connector has started; see hasTunnels
+
 	hangs storageHangs
 	// endingCopiers is the set of the lasting copiers that wait for their storage in order to end.
 	endingCopiers sync.Map

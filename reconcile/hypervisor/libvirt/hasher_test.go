@@ -51,7 +51,9 @@ func TestCheckerFindsEveryWrongByte(t *testing.T) {
 
 func TestPiecesCoverTheDataOfBothFiles(t *testing.T) {
 	const m = 1 << 20
-	at := func(offset, length int64) hypervisor.Range { return hypervisor.Range{Offset: offset * m, Length: length * m} }
+	at := func(offset, length int64) hypervisor.Range {
+		return hypervisor.Range{Offset: offset * m, Length: length * m}
+	}
 	got := extents{at(1, 1), at(3, 20), at(100, 1), at(1<<20, 2), at(2, 30), at(104, 1), at(1<<20, 1)}.pieces()
 	if want := (extents{at(1, 16), at(17, 15), at(100, 1), at(104, 1), at(1<<20, 2)}); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

@@ -298,38 +298,6 @@ func (g *replicatedGuest) crashOnLayer() {
 	}
 }
 
-// TestFullCopySkipsHoles copies a disk of 4 TiB while its guest runs, and while it is off.
-func TestFullCopySkipsHoles(t *testing.T) {
-	tier.Of(t, tier.All)
-	g := newReplicatedGuest(t, shared.Get(t))
-	must(t, g.here.DestroyDomain(t.Context(), g.def.UUID))
-	g.run("qemu-img", "resize", g.model, "4T")
-	g.run("cp", g.model, g.here.outside(g.disk))
-	must(t, g.here.StartDomain(t.Context(), g.def.UUID))
-	g.write("write -P 2 3T 1M", "write -z -u 1M 1M")
-	for _, stop := range []bool{false, true} {
-		if stop {
-			must(t, g.here.DestroyDomain(t.Context(), g.def.UUID))
-		}
-		to, mark := g.create(g.here, ""), hypervisor.MarkPrefix+rand.Text()
-		g.run("qemu-img", "resize", g.here.outside(to), "4T")
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		disks := []hypervisor.DiskCopy{{Path: g.disk, To: to, SkipHoles: true}}
-		_, err := g.here.BackUpDisks(ctx, hypervisor.OfDomain(g.def.UUID), disks, mark, nil)
-		must(t, err)
-		if info, err := os.Stat(g.here.outside(to)); err != nil || info.Size() > 50<<20 {
-			t.Errorf("the copy is too large: %+v, %v", info, err)
-		}
-		g.compare(g.here, to)
-		changes, err := g.here.MeasureChanges(ctx, hypervisor.OfDomain(g.def.UUID),
-			[]hypervisor.DiskCopy{{Path: g.disk, Since: mark}})
-		if bytes, has := changes[g.disk]; !has || bytes != 0 {
-			t.Errorf("the changes since the copy are %v: %v", changes, err)
-		}
-	}
-}
-
 // TestMergeIntoOddOverlays merges into overlays that can't be written without their image.
 func TestMergeIntoOddOverlays(t *testing.T) {
 	tier.Of(t, tier.All)

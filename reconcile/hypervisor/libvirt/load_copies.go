@@ -25,12 +25,12 @@ import (
 func (h *host) LoadCopies(
 	ctx context.Context, id string, load hypervisor.LoadRequest, progress func(hypervisor.JobProgress),
 ) error {
-	bytes, err := h.measureTarget(ctx, load.To)
+	target, err := h.volumeAt(ctx, load.To.Path)
 	if err != nil {
 		return err
 	}
 	l := &loading{LoadRequest: load, progress: progress}
-	if err = l.checkRoom(ctx, bytes); err == nil {
+	if err = l.checkRoom(ctx, sizeOf(target, load.To.Format)); err == nil {
 		err = h.withServedVolume(ctx, id, load.To, func(c *nbd.Client, hash hasher) error {
 			return l.fill(ctx, c, hash)
 		})

@@ -41,10 +41,7 @@ func (p *pushPace) next(written int64, passed time.Duration) int64 {
 // pacePush adjusts the speed of the domain's backup jobs until stop is called. A poll's callback can't do that: it
 // holds one of the connection's few slots, so several backups would wait for each other, and all other calls for them.
 func (h *host) pacePush(ctx context.Context, dom golibvirt.Domain, disks []hypervisor.DiskCopy) (stop func()) {
-	var pace pushPace
-	for _, d := range disks {
-		pace.limit += d.BytesPerSecond
-	}
+	pace := pushPace{limit: sumOfLimits(disks)}
 	if pace.limit == 0 {
 		return func() {}
 	}
@@ -67,6 +64,14 @@ func (h *host) pacePush(ctx context.Context, dom golibvirt.Domain, disks []hyper
 		}
 	})
 	return func() { cancel(); pacer.Wait() }
+}
+
+// sumOfLimits returns the bytes per second that the copies of a call share, or 0 for no limit.
+func sumOfLimits(disks []hypervisor.DiskCopy) (sum int64) {
+	for _, d := range disks {
+		sum += d.BytesPerSecond
+	}
+	return sum
 }
 
 // measureTargets returns the room that the open targets take.

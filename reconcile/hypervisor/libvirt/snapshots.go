@@ -42,14 +42,15 @@ func (h *host) SnapshotDisks(
 				copies = append(copies, backupCopy{openDisk: open[i], to: d.To})
 			}
 		}
-		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.beginSnapshots(ctx, dom, names, copies) })
+		push, err := h.preparePush(ctx, dom, copies)
+		if err != nil {
+			return err
+		}
+		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.beginSnapshots(ctx, dom, names, push) })
 		if err != nil || len(copies) == 0 {
 			return err
 		}
-		for _, c := range copies {
-			h.keepSparse(ctx, dom, c.Path, c.to)
-		}
-		return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
+		return push.await(ctx, nil, progress)
 	})
 	// QEMU takes no snapshot of a disk that it has read-only. Such a disk doesn't change, so a later instant will do.
 	for _, snapshot := range readOnly {
@@ -62,11 +63,12 @@ func (h *host) SnapshotDisks(
 
 // beginSnapshots takes instant snapshots and begins copies. No one call does both, so the guest stands still in between.
 func (h *host) beginSnapshots(
-	ctx context.Context, dom golibvirt.Domain, names map[string]string, copies []backupCopy,
+	ctx context.Context, dom golibvirt.Domain, names map[string]string, push *pushing,
 ) error {
+	hasCopies := push != nil && len(push.copies) > 0
 	return h.doWithTimeout(ctx, flushPatience, func(rpc *golibvirt.Libvirt) (err error) {
 		power, _, err := rpc.DomainGetState(dom, 0)
-		if err == nil && len(names) > 0 && len(copies) > 0 && golibvirt.DomainState(power) == golibvirt.DomainRunning {
+		if err == nil && len(names) > 0 && hasCopies && golibvirt.DomainState(power) == golibvirt.DomainRunning {
 			if err = rpc.DomainSuspend(dom); err == nil {
 				defer func() { err = errors.Join(err, rpc.DomainResume(dom)) }()
 			}
@@ -74,8 +76,8 @@ func (h *host) beginSnapshots(
 		if err == nil && len(names) > 0 {
 			err = monitor{rpc, dom}.takeSnapshots(names)
 		}
-		if err == nil && len(copies) > 0 {
-			err = rpc.DomainBackupBegin(dom, encodeBackup(copies), nil, golibvirt.DomainBackupBeginReuseExternal)
+		if err == nil && hasCopies {
+			err = push.begin(rpc, "")
 		}
 		return err
 	})

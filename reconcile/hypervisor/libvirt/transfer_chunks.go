@@ -27,6 +27,7 @@ type volumeBytes interface {
 type way struct {
 	chunkBytes  int64 // the most that one request carries
 	parallel    int   // chunks that are under way at once
+	hasHoles    bool  // it is a file, whose holes are cheap to find
 	hidesErrors bool  // a write may seem to succeed although it has failed
 	open        func(fn func(volumeBytes) error) error
 	hash        hasher // of what was written; may be nil
@@ -151,7 +152,8 @@ func (u *upload) writeChecked(by way, to volumeBytes, checks *checker, p []byte,
 		}
 		at, isNewHole = at+int64(len(chunk)), isNewHole && isNew
 	}
-	if isNewHole || !u.isCompared && !by.hidesErrors || isZeros(p) && isHole(to, offset, int64(len(p))) {
+	holes := holeFinder{volume: to, length: at}
+	if isNewHole || !u.isCompared && !by.hidesErrors || by.hasHoles && isZeros(p) && holes.isHole(offset, at-offset) {
 		return nil
 	}
 	return checks.check(p, offset)
@@ -177,13 +179,6 @@ func (u *upload) writeChunk(to volumeBytes, chunk []byte, at int64) (isNewHole b
 
 func isZeros(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
 
-// isHole reports whether a copier knows that a range of its volume reads as zeros. It is false for any other volume.
-func isHole(v volumeBytes, offset, length int64) bool {
-	var data extents
-	c, isServed := v.(*nbd.Client)
-	return isServed && c.Extents(nbd.Allocation, offset, length, data.addData) == nil && len(data) == 0
-}
-
 // checkNothingIsLeft fails if the source or the file goes on beyond the bytes that were sent.
 func (u *upload) checkNothingIsLeft() error {
 	switch n, err := io.CopyN(io.Discard, u.unlimited, 1); {
@@ -197,7 +192,35 @@ func (u *upload) checkNothingIsLeft() error {
 	return u.source.failure()
 }
 
-// download copies the first bytes of a volume. It asks for no more than a few chunks ahead of the target.
+// holeFinder tells the holes of a volume that is read from front to back.
+type holeFinder struct {
+	volume volumeBytes
+	length int64
+	data   extents // from the last question up to known
+	known  int64
+}
+
+// isHole reports whether a copier knows that a range reads as zeros. It is false for a volume that no copier serves.
+func (f *holeFinder) isHole(offset, length int64) bool {
+	const window = 1 << 30
+	c, isServed := f.volume.(*nbd.Client)
+	if !isServed || offset+length > f.length {
+		return false
+	}
+	if offset+length > f.known {
+		f.data, f.known = nil, min(f.length, offset+window)
+		if c.Extents(nbd.Allocation, offset, f.known-offset, f.data.addData) != nil { // The read tells what is wrong.
+			f.data = extents{{Offset: offset, Length: f.known - offset}}
+		}
+	}
+	for len(f.data) > 0 && f.data[0].End() <= offset {
+		f.data = f.data[1:]
+	}
+	return len(f.data) == 0 || f.data[0].Offset >= offset+length
+}
+
+// download copies the first bytes of a volume. It asks for no more than a few chunks ahead of the target, and for none
+// that is a hole.
 func download(ctx context.Context, by way, length int64, target *streamWriter) error {
 	type chunk struct {
 		data []byte
@@ -206,6 +229,10 @@ func download(ctx context.Context, by way, length int64, target *streamWriter) e
 	return by.open(func(from volumeBytes) error {
 		if served, ok := from.(interface{ Size() int64 }); ok {
 			length = min(length, served.Size())
+		}
+		holes := holeFinder{volume: from}
+		if by.hasHoles {
+			holes.length = length
 		}
 		var queue []chunk
 		var unused []byte
@@ -216,10 +243,15 @@ func download(ctx context.Context, by way, length int64, target *streamWriter) e
 					unused = make([]byte, n)
 				}
 				c, offset := chunk{unused[:n], make(chan error, 1)}, at
-				go func() {
-					_, err := from.ReadAt(c.data, offset)
-					c.read <- err
-				}()
+				if holes.isHole(offset, n) {
+					clear(c.data)
+					c.read <- nil
+				} else {
+					go func() {
+						_, err := from.ReadAt(c.data, offset)
+						c.read <- err
+					}()
+				}
 				queue, unused = append(queue, c), nil
 			}
 			if err := cmp.Or(<-queue[0].read, ctx.Err()); err != nil {

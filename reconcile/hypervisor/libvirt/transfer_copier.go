@@ -127,6 +127,7 @@ func (h *host) serveBytes(
 	}
 	if v.isFile() {
 		err = qemu.OpenUnlocked(node, v.path, d == writing)
+		by.hasHoles = true
 		by.resize = func(length int64) error { return qemu.Resize(node, length) }
 	} else if nodes, nodesErr := qemu.CopierNodes(1); nodesErr == nil {
 		node = nodes[0]

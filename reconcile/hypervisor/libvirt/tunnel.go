@@ -93,6 +93,9 @@ func (h *host) startConnector(ctx context.Context, s *session, id, socket string
 	text := domainxml.ConnectorXML("np-display-"+id[:8], socket, platform.Arch, platform.Security)
 	for deadline := time.Now().Add(h.opts.CallTimeout); ; {
 		dom, err := s.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
+		if err == nil {
+			h.hasConnected.Store(true)
+		}
 		taken := reply.HasCode(err, golibvirt.ErrOperationFailed, golibvirt.ErrOperationInvalid)
 		if !taken || time.Now().After(deadline) || !pause(ctx, progressInterval/5) {
 			return dom, err

@@ -69,3 +69,26 @@ func TestWrittenDataCrossesTheNetworkOnce(t *testing.T) {
 		}
 	}
 }
+
+// TestHolesStayOffTheNetwork downloads a sparse raw file, and uploads it into a volume of its length.
+func TestHolesStayOffTheNetwork(t *testing.T) {
+	tier.Of(t, tier.All)
+	w, ctx := newWay(t, shared.Get(t), "kvm1", "kvm2"), t.Context()
+	const size = 1<<30 + 5<<20
+	pool := hypervisor.Pool{Path: w.from.Local.Inside}
+	must(t, errorOf(w.source.EnsurePool(ctx, pool)))
+	var files []string
+	for range 2 {
+		v, err := createTemporary(t, w.source, pool, hypervisor.VolumeSpec{Format: "raw", Bytes: size})
+		must(t, err)
+		files = append(files, path.Join(w.from.Local.Outside, v.Name))
+	}
+	w.shell(`for at in 0 500 1023; do dd if=/dev/urandom of=$0 bs=1M seek=$at count=2 conv=notrunc; done`, files[0])
+	h, carried := w.openMetered()
+	content, sink := io.Pipe()
+	go func() { sink.CloseWithError(h.DownloadVolume(ctx, pool, path.Base(files[0]), sink, nil)) }()
+	must(t, h.UploadCompared(ctx, pool, path.Base(files[1]), content, size, nil))
+	if w.shell(`cmp $0 $1; [ $(du -m $1 | cut -f1) -lt 10 ]`, files...); carried.Load() > 15<<20 {
+		t.Errorf("%d bytes were carried for 6 MiB of data", carried.Load())
+	}
+}

@@ -9,21 +9,10 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-type backupXML struct {
-	XMLName xml.Name `xml:"domainbackup"`
-	Mode    string   `xml:"mode,attr"`
-	Disk    diskXML  `xml:"disks>disk"`
-}
-
 type diskXML struct {
-	XMLName xml.Name     `xml:"disk"`
-	Name    string       `xml:"name,attr,omitempty"`
-	Backup  string       `xml:"backup,attr,omitempty"`
-	Type    string       `xml:"type,attr"`
-	Driver  volumeFormat `xml:"driver"`
-	Source  *fileXML     `xml:"source"`
-	Target  *fileXML     `xml:"target"`
-	Mirror  *fileXML     `xml:"mirror"`
+	Source *fileXML `xml:"source"`
+	Target *fileXML `xml:"target"`
+	Mirror *fileXML `xml:"mirror"`
 }
 
 type fileXML struct {
@@ -63,13 +52,6 @@ func EncodeLayers(devs []string, tops map[string]string) string {
 		doc.Disks = append(doc.Disks, disk)
 	}
 	return encode(doc)
-}
-
-// EncodeBackup returns the XML of a backup of the disk dev into the qcow2 file to.
-func EncodeBackup(dev, to string) string {
-	return encode(backupXML{Mode: "push", Disk: diskXML{
-		Name: dev, Backup: "yes", Type: "file", Driver: volumeFormat{"qcow2"}, Target: &fileXML{File: to},
-	}})
 }
 
 // MirroredDisks returns the device names of the disks that a domain is copying into files of novaplan, or
