@@ -78,6 +78,15 @@ func SameWording(a, b string) bool {
 	return sameSource(sourceA, sourceB) && (!SameAlgorithm(sumA, sumB) || sumA == sumB)
 }
 
+// SparseMark ends a sparse digest, which is otherwise written like a SHA-256. Such a digest identifies the content of a
+// file without hashing its holes. Package disk computes it.
+const SparseMark = "000000005ba5"
+
+// IsSparseDigest reports whether a digest ends with SparseMark.
+func IsSparseDigest(digest string) bool {
+	return strings.HasPrefix(digest, "sha256:") && strings.HasSuffix(digest, SparseMark)
+}
+
 // SameAlgorithm reports whether two checksums can be compared: "sha256:..." with "sha256:...".
 func SameAlgorithm(a, b string) bool {
 	x, _, okX := strings.Cut(a, ":")

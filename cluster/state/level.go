@@ -73,6 +73,9 @@ func (st State) needLevel(level uint32) error {
 
 func (st State) isBelow(level uint32) bool { return st.Level != 0 && st.Level < level }
 
+// TakesSparseDigests reports whether all members can verify a file by a digest with spec.SparseMark.
+func (st State) TakesSparseDigests() bool { return !st.isBelow(levelDefaults) }
+
 // CheckFloor returns a LevelError if the record is below the Floor.
 func (st State) CheckFloor() error { return st.needLevel(Floor) }
 
@@ -91,6 +94,10 @@ func (st State) CheckCommand(c *Command) error {
 func (st State) CheckLevel(s *spec.Spec, ops []Operation) error {
 	level := Floor
 	if s.AcceptsRisks() || slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.HasDeviceOptions() }) {
+		level = levelDefaults
+	}
+	if slices.ContainsFunc(s.Images, func(i spec.Image) bool { return spec.IsSparseDigest(i.Content()) }) ||
+		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return spec.IsSparseDigest(v.Digest) }) {
 		level = levelDefaults
 	}
 	for i := range ops {

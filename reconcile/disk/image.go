@@ -111,7 +111,11 @@ func (f File) Open(ctx context.Context) (io.ReadSeekCloser, error) {
 	if f.open != nil {
 		return f.open(ctx)
 	}
-	return os.Open(f.Path)
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return nil, err
+	}
+	return holeyFile{file, f.Size}, nil
 }
 
 // checkUnchanged fails if the file has changed since it was verified.

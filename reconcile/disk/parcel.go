@@ -17,7 +17,7 @@ import (
 
 // Parcel is a local image as the one file in which it travels to the servers, which keep it under the image's digest.
 // That is the image's own file, the data of an ESXi disk, or an OVA that is made of an OVF and the files beside it. A
-// split vmdk is packed like an OVF.
+// split vmdk is packed like an OVF, and a file with a sparse digest travels without its holes.
 type Parcel struct {
 	*io.SectionReader
 	Close func()
@@ -39,6 +39,9 @@ func OpenParcel(image spec.Image) (*Parcel, error) {
 	closeFile := func() { _ = f.Close() } // It was only read.
 	id, err := readFileVersion(f)
 	l := sourceLayer(f, id.Size, image)
+	if err == nil && spec.IsSparseDigest(image.Content()) {
+		return &Parcel{withoutHoles(f, id.Size), closeFile}, nil
+	}
 	if err == nil && !l.isFolder() {
 		return &Parcel{io.NewSectionReader(f, 0, id.Size), closeFile}, nil
 	}
@@ -104,8 +107,11 @@ func (a *appliance) pack() (*io.SectionReader, error) {
 }
 
 // IsParcelOf reports whether a file whose own SHA-256 is own is the parcel of an image with a digest. The two differ
-// for some appliances; see identify.
+// for a sparse digest, and for some appliances; see identify.
 func IsParcelOf(f io.ReaderAt, size int64, own, digest string) bool {
+	if spec.IsSparseDigest(digest) {
+		return hasSparseDigest(io.NewSectionReader(f, 0, size), digest)
+	}
 	if own == digest || fmt.Sprintf("sha256:%x", sha256.Sum256([]byte("appliance "+own+"\n"))) == digest {
 		return true
 	}
@@ -137,7 +143,7 @@ func (s *Store) HasLocal(image spec.Image, size int64) bool {
 	defer p.Close()
 	want := image.Content()
 	image.Digest, image.Checksum = "", ""
-	known := s.KnownDigest(image)
+	known := s.rememberedDigest(image, spec.IsSparseDigest(want))
 	return (size == 0 || size == p.Size()) && (known == "" || want == "" || known == want)
 }
 
@@ -145,7 +151,13 @@ func (s *Store) HasLocal(image spec.Image, size int64) bool {
 func (s *Store) verifyParcel(
 	ctx context.Context, path string, image spec.Image, want checksum, progress Progress,
 ) (File, error) {
-	own, digest := *s, image.Content()
+	own, digest, parcel := *s, image.Content(), path
+	if spec.IsSparseDigest(digest) {
+		var err error
+		if path, err = s.withHoles(ctx, parcel, digest, progress); err != nil {
+			return File{}, err
+		}
+	}
 	image.Location = image.FileName() // No path, so that nothing beside it is looked at.
 	if image.Format == "vmdk" && !image.IsCompressed() {
 		withFile(path, func(_ *os.File, r *io.SectionReader) {
@@ -161,7 +173,10 @@ func (s *Store) verifyParcel(
 	}
 	file, err := own.verifyFile(ctx, path, image, want, progress)
 	if err == nil && file.Digest != digest {
-		return File{}, damagedUploadError(path)
+		if path != parcel {
+			_ = os.Remove(path) // Otherwise the next attempt fails too.
+		}
+		return File{}, damagedUploadError(parcel)
 	}
 	return file, err
 }

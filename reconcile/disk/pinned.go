@@ -126,6 +126,11 @@ func (s *Store) KnownDigest(image spec.Image) string {
 	if digest := image.Content(); digest != "" {
 		return digest
 	}
+	return s.rememberedDigest(image, false)
+}
+
+// rememberedDigest is KnownDigest without what the image itself says. isSparse is the kind of a local file's digest.
+func (s *Store) rememberedDigest(image spec.Image, isSparse bool) string {
 	s = s.For(image)
 	want, err := parseChecksum(image.Checksum)
 	if err != nil && image.Checksum != "" {
@@ -150,6 +155,7 @@ func (s *Store) KnownDigest(image spec.Image) string {
 	if err != nil {
 		return ""
 	}
+	want.isSparse = isSparse
 	digest, _, _ := identify(image, f, id, func(_ *os.File, id fileVersion) (string, error) {
 		if digest, ok := s.cachedDigest(id, want); ok {
 			return digest, nil
@@ -160,11 +166,22 @@ func (s *Store) KnownDigest(image spec.Image) string {
 }
 
 // Digest returns the SHA-256 of a local image without checking its format. The result is cached until the file changes.
+// If the image has a sparse digest already, so is the result.
 func (s *Store) Digest(ctx context.Context, image spec.Image, progress Progress) (string, error) {
+	return s.localDigest(ctx, image, spec.IsSparseDigest(image.Content()), progress)
+}
+
+// SparseDigest is Digest for a file that is to get a sparse one; see IsSparse.
+func (s *Store) SparseDigest(ctx context.Context, image spec.Image, progress Progress) (string, error) {
+	return s.localDigest(ctx, image, true, progress)
+}
+
+func (s *Store) localDigest(ctx context.Context, image spec.Image, isSparse bool, progress Progress) (string, error) {
 	want, err := s.expectedChecksum(ctx, image)
 	if err != nil {
 		return "", err
 	}
+	want.isSparse = isSparse
 	path, err := dataPath(image)
 	if err != nil {
 		return "", err

@@ -44,7 +44,7 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 		if image.Format == spec.FormatOVF {
 			return sizeOfAppliance(image)
 		}
-		if isSplit(image) {
+		if isSplit(image) || spec.IsSparseDigest(image.Content()) {
 			return sizeOfParcel(image)
 		}
 		return sizeOfFile(path)

@@ -152,7 +152,7 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 		return s.fetchUpload(ctx, image, want, progress)
 	}
 	if !spec.IsURL(image.Location) {
-		file, err := s.verifyLocal(ctx, image, want, progress)
+		file, err := s.verifyLocal(ctx, image, want.withDigestOf(image), progress)
 		return file, cmp.Or(err, checkAsPlanned(image, file))
 	}
 	url, err := image.URL(s.opts.Open)
@@ -294,7 +294,7 @@ func (s *Store) digestOf(
 	if digest, ok := s.cachedDigest(id, want); ok {
 		return digest, nil
 	}
-	digest, err := hashContent(ctx, f, id.Size, want, progress)
+	digest, err := hashFile(ctx, f, id.Size, want, progress)
 	if err == nil {
 		err = id.checkUnchanged(path)
 	}
@@ -375,7 +375,11 @@ type digestEntry struct {
 }
 
 func (s *Store) digestEntryPath(id fileVersion, want checksum) string {
-	return filepath.Join(cmp.Or(s.digestDir, s.dir), "digest-"+hashedName(fmt.Sprintf("%v\n%s", id, want))+".json")
+	key := fmt.Sprintf("%v\n%s", id, want)
+	if want.isSparse {
+		key += " sparse"
+	}
+	return filepath.Join(cmp.Or(s.digestDir, s.dir), "digest-"+hashedName(key)+".json")
 }
 
 // hashedName hashes text of any length into a string that is safe in a file name.
@@ -406,7 +410,7 @@ func (s *Store) cacheDigest(id fileVersion, want checksum, digest string) {
 }
 
 func checksumText(c checksum) string {
-	if c == (checksum{}) {
+	if c.algorithm == "" {
 		return ""
 	}
 	return c.String()

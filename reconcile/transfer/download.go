@@ -40,7 +40,7 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 // AsImage returns a file of a host as the source of an upload into an image cache, which names its files by their
 // SHA256 digests. The upload fails unless the file has that digest.
 func AsImage(h disk.Host, f File, digest string) disk.File {
-	sent := sha256.New()
+	sent := disk.NewDigester(digest)
 	open := func(ctx context.Context) (io.ReadCloser, error) {
 		sent.Reset()
 		d := startDownload(ctx, h, f.At)
@@ -58,11 +58,14 @@ func AsImage(h disk.Host, f File, digest string) disk.File {
 	return disk.NewStreamedFile(f.Format, f.FileBytes, f.Bytes, digest, open, check)
 }
 
-// ReadAsImage is AsImage for a file whose digest is not known, so that it has to be read twice.
+// ReadAsImage is AsImage for a file whose digest is not known, so that it has to be read twice. A cached image
+// gets the kind of digest that its name has.
 func ReadAsImage(ctx context.Context, h disk.Host, f File, progress disk.Progress) (disk.File, error) {
-	read, err := ReadSHA256(ctx, h, f.At, progress)
-	f.FileBytes = read.FileBytes
-	return AsImage(h, f, read.Digest), err
+	named, _ := disk.KeyOf(f.At.Name)
+	sum := disk.NewDigester(named)
+	length, err := Download(ctx, h, f.At, sum, progress)
+	f.FileBytes = length
+	return AsImage(h, f, fmt.Sprintf("%s%x", SHA256, sum.Sum(nil))), err
 }
 
 // AsStored returns a volume as a copy that the controller reads. digest may be empty. If the file has another, the

@@ -22,8 +22,8 @@ type streamEnd struct {
 // transferred returns how many bytes have passed.
 func (e *streamEnd) transferred() int64 { return e.done.Load() }
 
-func (e *streamEnd) add(n int) {
-	done := e.done.Add(int64(n))
+func (e *streamEnd) add(n int64) {
+	done := e.done.Add(n)
 	if e.progress != nil && n > 0 {
 		e.progress(done)
 	}
@@ -70,7 +70,7 @@ func (u *streamReader) Read(p []byte) (int, error) {
 	if hasEnded(u.ended) {
 		return 0, context.Canceled
 	}
-	u.add(n)
+	u.add(int64(n))
 	switch {
 	case err == nil:
 	case err != io.EOF: // A source that wraps EOF has failed.
@@ -80,6 +80,26 @@ func (u *streamReader) Read(p []byte) (int, error) {
 		u.fail(err)
 	}
 	return n, err
+}
+
+// skipHole is hypervisor.HoleSkipper.SkipHole, if the source has that and a known size. It notes a failure.
+func (u *streamReader) skipHole(unit, most int64) int64 {
+	limited, ok := u.r.(*io.LimitedReader)
+	if !ok {
+		return 0
+	}
+	skipper, ok := limited.R.(hypervisor.HoleSkipper)
+	if !ok {
+		return 0
+	}
+	n, err := skipper.SkipHole(unit, min(most, limited.N))
+	if err != nil {
+		u.fail(err)
+		return 0
+	}
+	limited.N -= n
+	u.add(n)
+	return n
 }
 
 // streamWriter receives a stream from a host. It never returns an error, because the RPC library would deadlock on its
@@ -101,7 +121,7 @@ func (t *streamWriter) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	n, err := t.w.Write(p)
-	t.add(n)
+	t.add(int64(n))
 	if err == nil && n < len(p) {
 		err = io.ErrShortWrite
 	}

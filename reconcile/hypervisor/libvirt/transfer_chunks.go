@@ -112,6 +112,7 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		buffers <- nil
 	}
 	for isEnded := false; !isEnded && at < end; {
+		at += u.skipHole(at, size, end)
 		buffer, offset, length := <-buffers, at, min(size, end-at)
 		if failed.Err() != nil {
 			break
@@ -142,11 +143,20 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 	return at, group.Wait()
 }
 
+// skipHole passes over a hole of the source at an offset, if that is beyond the former end of a file. It leaves the last
+// byte before end.
+func (u *upload) skipHole(at, unit, end int64) int64 {
+	if !u.isBeyondFormerEnd(at) || u.content != u.source {
+		return 0
+	}
+	return u.source.skipHole(unit, end-at-1)
+}
+
 // writeChecked writes some chunks, and verifies them if that is needed.
 func (u *upload) writeChecked(by way, to volumeBytes, checks *checker, p []byte, offset int64) error {
 	at, isNewHole := offset, true
 	for chunk := range slices.Chunk(p, int(by.chunkBytes)) {
-		isNew, err := u.writeChunk(to, chunk, at)
+		isNew, err := u.writeChunk(by, to, chunk, at)
 		if err != nil {
 			return err
 		}
@@ -164,17 +174,41 @@ const newTables = 64 << 20
 
 // writeChunk leaves zeros out where the file has them already. The last chunk gives a file its length. It reports
 // whether the chunk is a hole beyond the file's former end.
-func (u *upload) writeChunk(to volumeBytes, chunk []byte, at int64) (isNewHole bool, err error) {
+func (u *upload) writeChunk(by way, to volumeBytes, chunk []byte, at int64) (isNewHole bool, err error) {
 	length := int64(len(chunk))
 	switch {
-	case u.size == hypervisor.UntilEOF, at+length >= u.size, !isZeros(chunk):
+	case u.size == hypervisor.UntilEOF, at+length >= u.size, !u.isBeyondFormerEnd(at) && !isZeros(chunk):
 		_, err = to.WriteAt(chunk, at)
-	case u.to.isFile() && u.to.length != unmeasured && at >= u.to.length:
-		return true, nil
+	case u.isBeyondFormerEnd(at):
+		data, skipped := trimZeros(chunk)
+		if len(data) == 0 {
+			return true, nil
+		}
+		if by.resize == nil { // Only writes extend the file, and the chunk is read back to its end.
+			data = chunk[skipped:]
+		}
+		_, err = to.WriteAt(data, at+skipped)
 	case !u.to.isFile() || !u.isCompared || at < newTables:
 		err = to.Zero(at, length)
 	}
 	return false, err
+}
+
+// isBeyondFormerEnd reports whether a file had no bytes from an offset on, so that what isn't written there is a hole.
+func (u *upload) isBeyondFormerEnd(at int64) bool {
+	return u.to.isFile() && u.to.length != unmeasured && at >= u.to.length
+}
+
+// trimZeros removes the clusters of zeros at both ends of a chunk, and returns how many bytes that were at its beginning.
+func trimZeros(chunk []byte) (rest []byte, skipped int64) {
+	const cluster = hypervisor.ClusterBytes
+	for len(chunk) >= cluster && isZeros(chunk[:cluster]) {
+		chunk, skipped = chunk[cluster:], skipped+cluster
+	}
+	for len(chunk) >= cluster && isZeros(chunk[len(chunk)-cluster:]) {
+		chunk = chunk[:len(chunk)-cluster]
+	}
+	return chunk, skipped
 }
 
 func isZeros(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }

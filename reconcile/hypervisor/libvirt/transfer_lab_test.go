@@ -169,6 +169,7 @@ func TestTransfersWithoutACopier(t *testing.T) {
 	lab.Exec("kvm1", "sh", "-c", `mkdir -p "$0" && chmod 700 "$0/.."`, pool.Path)
 	must(t, errorOf(host.EnsurePool(ctx, pool)))
 	data := bytes.Repeat([]byte("novaplan!"), 2<<20)
+	clear(data[15<<20 : 17<<20]) // at the end of one stream, and the beginning of the next
 	for name, size := range map[string]int64{"known": int64(len(data)), "unknown": hypervisor.UntilEOF} {
 		must(t, errorOf(host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1})))
 		must(t, host.UploadVolume(ctx, pool, name, bytes.NewReader(data), size, nil))

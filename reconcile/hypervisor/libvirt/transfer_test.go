@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -273,6 +274,40 @@ func TestChunksArriveAsTheyWereSent(t *testing.T) {
 		if err != nil || !bytes.Equal(got.Bytes(), want) || file.written != c.written {
 			t.Errorf("%+v: %d bytes after writing %d: %v", c, got.Len(), file.written, err)
 		}
+	}
+}
+
+// holeyReader is a source that knows its holes, and counts what is read.
+type holeyReader struct {
+	rest []byte
+	read int
+}
+
+func (r *holeyReader) Read(p []byte) (int, error) {
+	if len(r.rest) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(p, r.rest)
+	r.rest, r.read = r.rest[n:], r.read+n
+	return n, nil
+}
+
+func (r *holeyReader) SkipHole(unit, most int64) (int64, error) {
+	n := min(int64(len(r.rest)-len(bytes.TrimLeft(r.rest, "\x00"))), most) / unit * unit
+	r.rest = r.rest[n:]
+	return n, nil
+}
+
+// TestUploadSkipsTheHolesOfItsSource, except where the file has had other bytes.
+func TestUploadSkipsTheHolesOfItsSource(t *testing.T) {
+	data := make([]byte, 20<<20)
+	data[9<<20+5] = 1
+	source, file := &holeyReader{rest: data}, &memoryFile{content: bytes.Repeat([]byte{9}, 1<<20+1)}
+	u := newUpload(t.Context(), source, int64(len(data)), nil)
+	u.to, u.isCompared = transferred{path: "/pool/data", length: int64(len(file.content))}, true
+	err := cmp.Or(u.run(file.way()), u.checkNothingIsLeft())
+	if err != nil || !bytes.Equal(file.content, data) || source.read != 4<<20 || file.written != 1<<20+64<<10 {
+		t.Errorf("%d bytes were read and %d written: %v", source.read, file.written, err)
 	}
 }
 

@@ -177,6 +177,9 @@ func (f *specFolder) prepare(ctx context.Context, s *spec.Spec) (*spec.Spec, err
 	}
 	id := newImageIdentifier(f.conf, nil, f.log)
 	id.Warn = func(image spec.Address, err error) { f.log.Warn(err.Error(), "image", image) }
+	if f.level != nil {
+		id.Level = func(context.Context) (uint32, error) { return f.level(), nil }
+	}
 	if f.imagesInForce != nil {
 		id.InForce = func(context.Context) ([]spec.Image, error) { return f.imagesInForce(s.TenantName()), nil }
 	}

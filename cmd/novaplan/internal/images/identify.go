@@ -33,6 +33,8 @@ type Identifier struct {
 	Warn func(about spec.Address, err error)
 	// InForce returns the images of the applied spec, whose checksums serve if a list fails. It may be nil.
 	InForce func(context.Context) ([]spec.Image, error)
+	// Level returns the feature level of the record. If it is nil, no new file gets a sparse digest.
+	Level func(context.Context) (uint32, error)
 	// KeepChecksums prefers those checksums to the lists.
 	KeepChecksums bool
 }
@@ -66,16 +68,16 @@ func (id *Identifier) IdentifyEach(ctx context.Context, s *spec.Spec, mode state
 			id.warn(image.Address, fmt.Errorf("%s: %w", image.Location, err))
 			continue
 		}
-		if id.Store == nil || image.Content() != "" {
+		if id.Store == nil || image.Digest != "" {
 			continue
 		}
-		image.Digest = id.Store.KnownDigest(*image)
-		if image.Digest == "" && !spec.IsURL(image.Location) {
-			label := fmt.Sprintf("Reading %s once, to compute its checksum", image.Location)
-			progress, done := id.startProgress(label)
-			// A broken or missing file is reported when a plan needs it.
-			image.Digest, _ = id.Store.Digest(ctx, *image, progress)
-			done()
+		// With a new checksum, a sparse digest still shows that the guests were built from this file.
+		isSparse := lists.wantsSparseDigest(ctx, s, image)
+		if !isSparse && image.Content() == "" {
+			image.Digest = id.Store.KnownDigest(*image)
+		}
+		if isSparse || image.Content() == "" && !spec.IsURL(image.Location) {
+			image.Digest, _ = id.digestOf(ctx, *image, isSparse) // A broken or missing file is reported when a plan needs it.
 		}
 	}
 	return errs

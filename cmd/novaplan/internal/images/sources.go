@@ -122,10 +122,7 @@ func (id *Identifier) IdentifySources(ctx context.Context, s *spec.Spec, all Sou
 	digests := map[spec.Address]string{}
 	for i := range all {
 		if source := &all[i]; source.Err == nil {
-			progress, done := id.startProgress(fmt.Sprintf("Reading %s once, to compute its checksum",
-				source.File.Location))
-			digests[source.File.Address], source.Err = id.Store.Digest(ctx, source.File, progress)
-			done()
+			digests[source.File.Address], source.Err = id.digestOf(ctx, source.File, id.maySkipHoles(ctx, source.File))
 		}
 	}
 	s.EditVolumeFiles(func(file *spec.Image) bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/images"
@@ -64,14 +65,30 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 // own when it needs them.
 func NewIdentifier(c *cli.Context, at connect.Location, s *connect.Session) *images.Identifier {
 	id := images.NewIdentifier(c)
-	id.InForce = func(ctx context.Context) (all []spec.Image, err error) {
-		session := s
-		if s == nil {
-			if session, err = connect.OpenReader(ctx, at); err != nil {
-				return nil, err
-			}
-			defer session.Close()
+	open := func(ctx context.Context) (session *connect.Session, done func(), err error) {
+		if s != nil {
+			return s, func() {}, nil
 		}
+		session, err = connect.OpenReader(ctx, at)
+		return session, func() { session.Close() }, err
+	}
+	id.Level = func(ctx context.Context) (uint32, error) {
+		session, done, err := open(ctx)
+		if err != nil {
+			return 0, err
+		}
+		defer done()
+		if session.Local != nil { // A command raises a folder's record before it writes.
+			return state.Level, nil
+		}
+		return session.Peer.Level, nil
+	}
+	id.InForce = func(ctx context.Context) (all []spec.Image, err error) {
+		session, done, err := open(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
 		found, err := session.ListImages(ctx, client.ListQuery{})
 		if err != nil {
 			return nil, err

@@ -37,7 +37,7 @@ func (p *Proposal) CheckSources(ctx context.Context, c *cli.Context, replan func
 	if len(sources) == 0 {
 		return nil
 	}
-	id := images.NewIdentifier(c)
+	id := NewIdentifier(c, p.Location, p.Session)
 	if p.Session.Local != nil && p.Location.Mode() != state.Sim {
 		sources.CheckConverter(id.Store)
 	}
