@@ -182,8 +182,8 @@ type Domains interface {
 	// CopyDisk writes a point-in-time copy of a domain's disk, including its backing files, into the empty qcow2 volume
 	// whose path is to. A running guest keeps running. quiesced reports whether the guest agent quiesced the file
 	// systems for that instant; otherwise the copy is only crash-consistent. If ctx ends, the job may last until
-	// EndCopy, and the result is ErrUnknown. bytesPerSecond limits the writes into a file, unless it is 0. A copy to a device has no
-	// limit, because it is a mirror, which must overtake the guest's writes.
+	// EndCopy, and the result is ErrUnknown. bytesPerSecond limits the writes into a file, unless it is 0. A copy to a
+	// device has no limit, because it is a mirror, which must overtake the guest's writes.
 	CopyDisk(ctx context.Context, uuid, disk, to string, bytesPerSecond int64,
 		progress func(JobProgress)) (quiesced bool, err error)
 	// EndCopy aborts an abandoned copy and releases its resources. It succeeds if no copy is running.

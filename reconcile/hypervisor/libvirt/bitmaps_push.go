@@ -149,19 +149,25 @@ func (h *host) whilePulling(ctx context.Context, dom golibvirt.Domain, c backupC
 		return err
 	}
 	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
-		if job, err := readJobStats(rpc, dom); err != nil || job.operation == golibvirt.DomainJobOperationStrBackup {
+		if isClosed, err := pollAborted(rpc, dom); !isClosed {
 			return false, err
 		}
-		// libvirt closes the files before it passes on another command. The ID shows that QEMU has lived until then.
-		if _, err := (bitmaps{rpc, dom}).list(); err != nil {
-			return false, err
-		}
+		// The ID shows that QEMU has lived until then.
 		now, err := rpc.DomainLookupByUUID(dom.UUID)
 		if err == nil && now.ID != run.ID {
 			err = errCopyEnded
 		}
 		return true, err
 	})
+}
+
+// pollAborted reports whether a backup job that was aborted is gone, and its files are closed.
+func pollAborted(rpc *golibvirt.Libvirt, dom golibvirt.Domain) (bool, error) {
+	if job, err := readJobStats(rpc, dom); err != nil || job.operation == golibvirt.DomainJobOperationStrBackup {
+		return false, err
+	}
+	_, err := bitmaps{rpc, dom}.list() // libvirt closes the files before it passes on another command.
+	return err == nil, err
 }
 
 // endOwnJobs removes our jobs and their nodes, if there are any. libvirt can't close the targets before that.

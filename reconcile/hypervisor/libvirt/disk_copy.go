@@ -158,6 +158,10 @@ func copyFailure(reason string) error {
 	return fmt.Errorf("%w: %s", hypervisor.ErrAborted, reason)
 }
 
+// closeTimeout is how long EndCopy waits for the files of an aborted job. With mirrorEndTimeout, it is less than a
+// caller allows a call.
+const closeTimeout = 10 * time.Second
+
 // EndCopy implements hypervisor.Domains.
 func (h *host) EndCopy(ctx context.Context, id string) error {
 	action := "end the copy of domain " + id
@@ -195,6 +199,11 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 		if err != nil && !errors.Is(sentinelFor(err, changeCall), hypervisor.ErrState) {
 			return h.failChange(action, err)
 		}
+		// QEMU writes a target's tables as it closes the file. A deletion at that moment would take the file for one in
+		// use, and put it into the trash. Nothing worse follows if this wait fails.
+		closing, cancel := context.WithTimeout(ctx, closeTimeout)
+		defer cancel()
+		_ = h.awaitCopy(closing, func(rpc *golibvirt.Libvirt) (bool, error) { return pollAborted(rpc, dom) })
 	}
 	return h.failChange(action, h.endMirrors(ctx, dom))
 }
