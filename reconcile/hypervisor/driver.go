@@ -181,9 +181,9 @@ type Domains interface {
 	UndefineDomain(ctx context.Context, uuid string) error
 	// CopyDisk writes a point-in-time copy of a domain's disk, including its backing files, into the empty qcow2 volume
 	// whose path is to. A running guest keeps running. quiesced reports whether the guest agent quiesced the file
-	// systems for that instant; otherwise the copy is only crash-consistent. If ctx ends, the copy may continue and the
-	// result is ErrUnknown. bytesPerSecond limits the writes into a file, unless it is 0. A copy to a device has no
-	// limit, because it is a mirror, which must overtake the guest's writes.
+	// systems for that instant; otherwise the copy is only crash-consistent. If ctx ends, the job may last until
+	// EndCopy, and the result is ErrUnknown. bytesPerSecond limits the writes into a file, unless it is 0. A copy to a
+	// device has no limit, because it is a mirror, which must overtake the guest's writes.
 	CopyDisk(ctx context.Context, uuid, disk, to string, bytesPerSecond int64,
 		progress func(JobProgress)) (quiesced bool, err error)
 	// EndCopy aborts an abandoned copy and releases its resources. It succeeds if no copy is running.
@@ -214,8 +214,8 @@ type Storage interface {
 	// UploadVolume fills an existing volume with size bytes from r over a dedicated connection. progress, which may be
 	// nil, receives the number of bytes sent. After an error the content is incomplete.
 	UploadVolume(ctx context.Context, pool Pool, name string, r io.Reader, size int64, progress func(int64)) error
-	// UploadCompared is UploadVolume for data that will have no other copy. It reads the whole volume back, and fails
-	// unless the content equals the bytes sent and r has no more data.
+	// UploadCompared is UploadVolume for data that will have no other copy. It fails unless the volume equals the bytes
+	// sent and r has no more data. The host proves that by checksums if it can, and otherwise the volume is read back.
 	UploadCompared(ctx context.Context, pool Pool, name string, r io.Reader, size int64, progress func(int64)) error
 	// DownloadVolume copies a volume's file, or an instant snapshot, to w over a dedicated connection.
 	DownloadVolume(ctx context.Context, pool Pool, name string, w io.Writer, progress func(int64)) error
@@ -240,6 +240,7 @@ type Migration interface {
 	FindRoute(ctx context.Context, req RouteRequest) (Route, error)
 	// SendVolume copies a volume that nothing writes to into another, byte for byte, and compares the two. To another
 	// host it takes the route of migrations; unless that is encrypted, this host must be able to log in to the other.
+	// The hosts compare checksums if they can, so that the data crosses the network once.
 	// It never creates a file. After ErrRefused the copy is incomplete and nothing writes to it. After ErrUnknown it
 	// may go on until the hosts notice that the caller has gone, or EndCopy is called on both with uuid, which is that
 	// of the volume's guest. progress may be nil.

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
 )
 
 // volumeBytes is access to a volume's file or device, whatever its format. Package nbd has the contracts.
@@ -23,10 +25,12 @@ type volumeBytes interface {
 
 // way is how a transfer reaches its volume.
 type way struct {
-	chunkBytes  int64
-	parallel    int  // chunks that are under way at once
-	hidesErrors bool // a write may seem to succeed although it has failed
+	chunkBytes  int64 // the most that one request carries
+	parallel    int   // chunks that are under way at once
+	hasHoles    bool  // it is a file, whose holes are cheap to find
+	hidesErrors bool  // a write may seem to succeed although it has failed
 	open        func(fn func(volumeBytes) error) error
+	hash        hasher // of what was written; may be nil
 	// resize sets the length of a file that isn't open. It is nil where writes extend a file, or nothing can.
 	resize func(length int64) error
 }
@@ -99,17 +103,22 @@ const flushedBytes = 64 << 20
 // writeChunks writes the content from one offset up to another, or to its end. It returns how far it has come.
 func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, error) {
 	group, failed := errgroup.WithContext(context.Background())
-	buffers := make(chan []byte, by.parallel)
-	for range by.parallel {
+	size, parallel, checks := by.chunkBytes, by.parallel, &checker{volume: to, hash: by.hash}
+	if by.hash != nil {
+		size, parallel = checkedBytes, checkedAtOnce
+	}
+	buffers := make(chan []byte, parallel)
+	for range parallel {
 		buffers <- nil
 	}
 	for isEnded := false; !isEnded && at < end; {
-		buffer, offset, length := <-buffers, at, min(by.chunkBytes, end-at)
+		at += u.skipHole(at, size, end)
+		buffer, offset, length := <-buffers, at, min(size, end-at)
 		if failed.Err() != nil {
 			break
 		}
 		if buffer == nil {
-			buffer = make([]byte, 2*wholeSectors(length)) // The second half is for reading back.
+			buffer = make([]byte, wholeSectors(length))
 		}
 		n, err := io.ReadFull(u.content, buffer[:length])
 		if u.source.failure() != nil || errors.Is(err, context.Canceled) {
@@ -124,7 +133,7 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		}
 		group.Go(func() error {
 			defer func() { buffers <- buffer }()
-			err := u.writeChunk(by, to, buffer[:n], buffer[len(buffer)-n:], offset)
+			err := u.writeChecked(by, to, checks, buffer[:n], offset)
 			if err == nil && offset > 0 && offset%flushedBytes == 0 {
 				return to.Flush()
 			}
@@ -134,29 +143,75 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 	return at, group.Wait()
 }
 
+// skipHole passes over a hole of the source at an offset, if that is beyond the former end of a file. It leaves the last
+// byte before end.
+func (u *upload) skipHole(at, unit, end int64) int64 {
+	if !u.isBeyondFormerEnd(at) || u.content != u.source {
+		return 0
+	}
+	return u.source.skipHole(unit, end-at-1)
+}
+
+// writeChecked writes some chunks, and verifies them if that is needed.
+func (u *upload) writeChecked(by way, to volumeBytes, checks *checker, p []byte, offset int64) error {
+	at, isNewHole := offset, true
+	for chunk := range slices.Chunk(p, int(by.chunkBytes)) {
+		isNew, err := u.writeChunk(by, to, chunk, at)
+		if err != nil {
+			return err
+		}
+		at, isNewHole = at+int64(len(chunk)), isNewHole && isNew
+	}
+	holes := holeFinder{volume: to, length: at}
+	if isNewHole || !u.isCompared && !by.hidesErrors || by.hasHoles && isZeros(p) && holes.isHole(offset, at-offset) {
+		return nil
+	}
+	return checks.check(p, offset)
+}
+
 // newTables is more than the tables of an empty qcow2 disk take, which are all that a new file has.
 const newTables = 64 << 20
 
-// writeChunk leaves zeros out where the file has them already. The last chunk gives a file its length.
-func (u *upload) writeChunk(by way, to volumeBytes, chunk, stored []byte, at int64) (err error) {
+// writeChunk leaves zeros out where the file has them already. The last chunk gives a file its length. It reports
+// whether the chunk is a hole beyond the file's former end.
+func (u *upload) writeChunk(by way, to volumeBytes, chunk []byte, at int64) (isNewHole bool, err error) {
 	length := int64(len(chunk))
 	switch {
-	case u.size == hypervisor.UntilEOF, at+length >= u.size, bytes.Count(chunk, []byte{0}) < len(chunk):
+	case u.size == hypervisor.UntilEOF, at+length >= u.size, !u.isBeyondFormerEnd(at) && !isZeros(chunk):
 		_, err = to.WriteAt(chunk, at)
-	case u.to.isFile() && u.to.length != unmeasured && at >= u.to.length:
-		return nil
+	case u.isBeyondFormerEnd(at):
+		data, skipped := trimZeros(chunk)
+		if len(data) == 0 {
+			return true, nil
+		}
+		if by.resize == nil { // Only writes extend the file, and the chunk is read back to its end.
+			data = chunk[skipped:]
+		}
+		_, err = to.WriteAt(data, at+skipped)
 	case !u.to.isFile() || !u.isCompared || at < newTables:
 		err = to.Zero(at, length)
 	}
-	if err != nil || !u.isCompared && !by.hidesErrors {
-		return err
-	}
-	n, err := to.ReadAt(stored, at)
-	if errors.Is(err, errShortFile) || err == nil && !bytes.Equal(chunk, stored[:n]) {
-		return fmt.Errorf("%w: somewhere in the %d bytes at %d", errReadBackDiffers, length, at)
-	}
-	return err
+	return false, err
 }
+
+// isBeyondFormerEnd reports whether a file had no bytes from an offset on, so that what isn't written there is a hole.
+func (u *upload) isBeyondFormerEnd(at int64) bool {
+	return u.to.isFile() && u.to.length != unmeasured && at >= u.to.length
+}
+
+// trimZeros removes the clusters of zeros at both ends of a chunk, and returns how many bytes that were at its beginning.
+func trimZeros(chunk []byte) (rest []byte, skipped int64) {
+	const cluster = hypervisor.ClusterBytes
+	for len(chunk) >= cluster && isZeros(chunk[:cluster]) {
+		chunk, skipped = chunk[cluster:], skipped+cluster
+	}
+	for len(chunk) >= cluster && isZeros(chunk[len(chunk)-cluster:]) {
+		chunk = chunk[:len(chunk)-cluster]
+	}
+	return chunk, skipped
+}
+
+func isZeros(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
 
 // checkNothingIsLeft fails if the source or the file goes on beyond the bytes that were sent.
 func (u *upload) checkNothingIsLeft() error {
@@ -171,7 +226,35 @@ func (u *upload) checkNothingIsLeft() error {
 	return u.source.failure()
 }
 
-// download copies the first bytes of a volume. It asks for no more than a few chunks ahead of the target.
+// holeFinder tells the holes of a volume that is read from front to back.
+type holeFinder struct {
+	volume volumeBytes
+	length int64
+	data   extents // from the last question up to known
+	known  int64
+}
+
+// isHole reports whether a copier knows that a range reads as zeros. It is false for a volume that no copier serves.
+func (f *holeFinder) isHole(offset, length int64) bool {
+	const window = 1 << 30
+	c, isServed := f.volume.(*nbd.Client)
+	if !isServed || offset+length > f.length {
+		return false
+	}
+	if offset+length > f.known {
+		f.data, f.known = nil, min(f.length, offset+window)
+		if c.Extents(nbd.Allocation, offset, f.known-offset, f.data.addData) != nil { // The read tells what is wrong.
+			f.data = extents{{Offset: offset, Length: f.known - offset}}
+		}
+	}
+	for len(f.data) > 0 && f.data[0].End() <= offset {
+		f.data = f.data[1:]
+	}
+	return len(f.data) == 0 || f.data[0].Offset >= offset+length
+}
+
+// download copies the first bytes of a volume. It asks for no more than a few chunks ahead of the target, and for none
+// that is a hole.
 func download(ctx context.Context, by way, length int64, target *streamWriter) error {
 	type chunk struct {
 		data []byte
@@ -180,6 +263,10 @@ func download(ctx context.Context, by way, length int64, target *streamWriter) e
 	return by.open(func(from volumeBytes) error {
 		if served, ok := from.(interface{ Size() int64 }); ok {
 			length = min(length, served.Size())
+		}
+		holes := holeFinder{volume: from}
+		if by.hasHoles {
+			holes.length = length
 		}
 		var queue []chunk
 		var unused []byte
@@ -190,10 +277,15 @@ func download(ctx context.Context, by way, length int64, target *streamWriter) e
 					unused = make([]byte, n)
 				}
 				c, offset := chunk{unused[:n], make(chan error, 1)}, at
-				go func() {
-					_, err := from.ReadAt(c.data, offset)
-					c.read <- err
-				}()
+				if holes.isHole(offset, n) {
+					clear(c.data)
+					c.read <- nil
+				} else {
+					go func() {
+						_, err := from.ReadAt(c.data, offset)
+						c.read <- err
+					}()
+				}
 				queue, unused = append(queue, c), nil
 			}
 			if err := cmp.Or(<-queue[0].read, ctx.Err()); err != nil {
