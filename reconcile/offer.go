@@ -110,7 +110,8 @@ func (d offerDecider) decide(
 ) (out driftcontrol.Decision, again bool, err error) {
 	p, err := d.planOffer(ctx, o)
 	out = driftcontrol.Decision{Plan: p.plan, Revision: p.head()}
-	if nothing, ok := errors.AsType[planner.NothingLeftError](err); ok { // A refusal shows in the folder's status, whereas an error would be retried forever.
+	// A refusal shows in the folder's status, whereas an error would be retried forever.
+	if nothing, ok := errors.AsType[planner.NothingLeftError](err); ok {
 		out.Refused = []plan.Message{{Code: plan.CodeEmptyFleet, Summary: nothing.Error(), Blocks: true}}
 		return out, false, nil
 	}
