@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
@@ -106,6 +107,8 @@ func addHelp(root *cobra.Command) {
 	usage := root.UsageFunc()
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
 		if cmd != root || all {
+			cmd.LocalFlags().VisitAll(showAsSwitch)
+			cmd.InheritedFlags().VisitAll(showAsSwitch)
 			return usage(cmd)
 		}
 		cmd.Print(overview(root))
@@ -121,5 +124,12 @@ func addHelp(root *cobra.Command) {
 			return unknownCommand(root, args...)
 		}
 		return nil
+	}
+}
+
+// showAsSwitch keeps pflag from printing [=true|false] after the name of a flag, by hiding its method IsBoolFlag.
+func showAsSwitch(f *pflag.Flag) {
+	if f.Value.Type() == "bool" {
+		f.Value = struct{ pflag.Value }{f.Value}
 	}
 }

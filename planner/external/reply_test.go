@@ -28,7 +28,7 @@ var replies = map[string]string{
 
 	`{"answers": [{"id": "q"}, {"id": "q"}]}`:             "twice for instance.db",
 	`{"answers": [{"id": "q", "rejects": {}}]}`:           `unknown field "rejects"`,
-	`{"answers": [{"id": "q", "reject": ["a"]}]}`:         `array at byte 36, which doesn't fit "answers.reject"`,
+	`{"answers": [{"id": "q", "reject": ["a"]}]}`:         `array at byte 36, which doesn't fit "answers.0.reject"`,
 	`{"answers": [{"id": "q", "reject": {"c": "x"}}]}`:    `for instance.db it rejects "c", which is no candidate`,
 	`{"answers": [{"id": "q", "reject": {"a": " "}}]}`:    "rejects host a without a reason",
 	`{"answers": [{"id": "q", "reject": {"a": null}}]}`:   "rejects host a without a reason",
