@@ -85,7 +85,7 @@ func ReplayChoices() uint64 { return replay.choices }
 //go:nosplit
 func replayValue(stream, n uint64) uint64 {
 	x := replay.seed + (n<<2|stream)*0x9e3779b97f4a7c15
-	hi, lo := math.Mul64(x, x^0xd1342543de82ef95)
+	hi, lo := bits.Mul64(x, x^0xd1342543de82ef95)
 	return hi ^ lo
 }
 
