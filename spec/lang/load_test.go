@@ -373,6 +373,13 @@ func TestLimitsOfBytes(t *testing.T) {
 	}
 }
 
+func TestMissingBraceIsOneMistake(t *testing.T) {
+	f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {\nzone \"b\" {\n}\n"}, Options{})
+	if len(diags) != 1 || diags[0].Summary != "Unclosed configuration block" {
+		t.Error(diagnosticsText(f, diags))
+	}
+}
+
 func TestMillionsOfInstancesAreNotEvaluated(t *testing.T) {
 	block := "instance %q {\n  count = 1000000\n  name = \"a${count.index}\"\n}\n"
 	f, diags := load(t, map[string]string{"a.np.hcl": fmt.Sprintf(block+block+block, "a", "b", "c")}, Options{})

@@ -35,6 +35,9 @@ func (p nativeParser) parse(src []byte) (*hcl.File, hcl.Diagnostics) {
 	if hints := p.newHinter(file.Bytes).explain(diags); hints != nil {
 		return &hcl.File{Bytes: file.Bytes}, hints
 	}
+	if diags[0].Summary == "Unclosed configuration block" { // It would seem to contain all the blocks that follow.
+		return &hcl.File{Bytes: file.Bytes}, diags
+	}
 	return file, diags
 }
 

@@ -104,8 +104,8 @@ func TestSecurityGroupsAndRules(t *testing.T) {
 		`"port_range_min": 80, "port_range_max": 80`:                    400,
 		`"protocol": "icmp", "port_range_min": 8`:                       201,
 		`"protocol": "icmp", "port_range_max": 0`:                       400,
-		`"protocol": "vrrp"`:                                            201,
-		`"remote_ip_prefix": "::/0"`:                                    400, `"remote_ip_prefix": "10.0.0.0/8 x"`: 400,
+		`"protocol": "vrrp"`:         201,
+		`"remote_ip_prefix": "::/0"`: 400, `"remote_ip_prefix": "10.0.0.0/8 x"`: 400,
 		`"remote_group_id": "` + g.ID + `"`: 201, `"ethertype": "IPv6", "protocol": "icmp"`: 201,
 	} {
 		u.Do(t, status, "POST"+neutronAPI+"security-group-rules",

@@ -63,6 +63,7 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 			return m.Code == plan.CodeOtherState
 		})
 	}
+	targeted.Evaluated = targeted.Edits.Folder
 	if err := editAndApply(ctx, c, dir, &targeted, command); err != nil {
 		return err
 	}

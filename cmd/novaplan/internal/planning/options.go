@@ -17,7 +17,9 @@ import (
 type Source struct {
 	specdir.Loader
 	Simulate bool
-	Foreign  bool // others push the files, so that they may read nothing outside their folder or commit
+	// Evaluated, if set, is the folder with Overlay, and Load returns it. It serves only one plan, which seals its spec.
+	Evaluated *lang.Folder
+	Foreign   bool // others push the files, so that they may read nothing outside their folder or commit
 }
 
 // Options select the scope of a plan and how it is shown.
@@ -66,6 +68,9 @@ func (o *Options) ToWire() wire.Options {
 
 // Load is like Loader.Load, with the catalog of the server.
 func (s *Source) Load(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, error) {
+	if s.Evaluated != nil {
+		return s.Evaluated, nil
+	}
 	return s.withCatalog(c, dir).Load(ctx, c, dir)
 }
 

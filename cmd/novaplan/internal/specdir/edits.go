@@ -18,8 +18,10 @@ import (
 type Edits struct {
 	Overlay map[string][]byte // files as they would be, for Loader.Overlay
 	Lines   []string          // each edit of an existing file in words
-	files   []lang.Formatted  // Before is nil for a new file
-	written int               // how many of the files are written
+	// Folder is the evaluation of the folder with Overlay, if finding the edits has taken one.
+	Folder  *lang.Folder
+	files   []lang.Formatted // Before is nil for a new file
+	written int              // how many of the files are written
 }
 
 // Create adds a new file in dir. Write never lets it replace one.

@@ -67,6 +67,7 @@ func (l *Loader) editEach(
 		}
 	}
 	edits.setFiles(folder, edited.Saved())
+	edits.Folder = edited
 	return edits, nil
 }
 
