@@ -178,6 +178,11 @@ func findAffected(p *wire.Plan, blocks map[string]bool) (addresses []string, har
 			addresses, harms = append(addresses, ch.Address), harms || doesHarm(ch)
 		}
 	}
+	for _, m := range p.Warnings { // A guest that is busy now is changed afterwards.
+		if action, ok := plan.DeferredAction(m.Code); ok && belongs(m.Address) {
+			addresses, harms = append(addresses, m.Address), harms || doesHarm(&wire.Change{Action: string(action)})
+		}
+	}
 	for _, m := range p.Errors {
 		if belongs(m.Address) {
 			addresses, harms = append(addresses, m.Address), true
