@@ -101,7 +101,9 @@ func (f *specFolder) reviewer(
 			standing.Defaulted = inputs.WarnOfLacks(outline, inputs.Lacking(lineage[0].Provenance))
 		}
 		for _, m := range outline.Warnings {
-			f.log.Warn("variables are missing", "why", m.Summary)
+			if m.Code == wire.CodeVariablesLack {
+				f.log.Warn("variables are missing", "why", m.Summary)
+			}
 		}
 		for i := range plan.Changes {
 			effect = max(effect, specdir.EffectOf(plan.Changes[i].Action))

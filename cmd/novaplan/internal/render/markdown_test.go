@@ -20,7 +20,7 @@ func outsideCode(t *testing.T, comment string) string {
 	t.Helper()
 	source := []byte(comment)
 	var out strings.Builder
-	tree := parser.New(parser.WithExtensions(extension.GFMParser)).Parse(source)
+	tree := parser.New(parser.WithExtensions(extension.NewGFMParser())).Parse(source)
 	err := ast.Walk(tree, func(node ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
 			return ast.WalkContinue, nil

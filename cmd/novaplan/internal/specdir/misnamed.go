@@ -17,14 +17,15 @@ const codeMisnamed = "misnamed-file"
 // RefuseMisnamed adds an error to the plan for each misnamed file that holds something the plan removes. A user who
 // saves a file as web.np.hcl.txt does not want its instances terminated.
 func RefuseMisnamed(p *wire.Plan, files []lang.UnreadFile) {
+	changes := withDeferred(p)
 	for _, file := range files {
 		held := map[spec.Address]bool{}
 		for _, a := range file.Blocks {
 			held[a] = true
 		}
 		var lost []string
-		for i := range p.Changes {
-			a, action := spec.Address(p.Changes[i].Address), plan.ChangeAction(p.Changes[i].Action)
+		for i := range changes {
+			a, action := spec.Address(changes[i].Address), plan.ChangeAction(changes[i].Action)
 			inModule := slices.ContainsFunc(slices.Collect(a.Modules()), func(m spec.Address) bool { return held[m] })
 			if held[a] || !file.Values && held[a.Block()] || inModule || mayLoseDisk(file, a, action) {
 				lost = append(lost, string(a))
@@ -38,6 +39,24 @@ func RefuseMisnamed(p *wire.Plan, files []lang.UnreadFile) {
 			Summary: misnamedSummary(file, lost), Detail: misnamedDetail(file),
 		})
 	}
+}
+
+// withDeferred returns the changes of a plan, and those that its busy guests get afterwards, in place of their lines.
+func withDeferred(p *wire.Plan) []wire.Change {
+	var deferred []wire.Change
+	isDeferred := map[string]bool{}
+	for _, m := range p.Warnings {
+		if action, ok := plan.DeferredAction(m.Code); ok {
+			deferred = append(deferred, wire.Change{Address: m.Address, Action: string(action)})
+			isDeferred[m.Address] = true
+		}
+	}
+	if deferred == nil {
+		return p.Changes
+	}
+	return append(slices.DeleteFunc(slices.Clone(p.Changes), func(ch wire.Change) bool {
+		return ch.Action == string(plan.ActContinue) && isDeferred[ch.Address]
+	}), deferred...)
 }
 
 // mayLoseDisk reports whether an action destroys a disk that the file might have preserved.
@@ -92,6 +111,9 @@ func Outline(p *plan.Plan) *wire.Plan {
 			Address: string(ch.Address), Action: string(ch.Action), From: string(ch.From), To: string(ch.To),
 			Reason: wire.Reason{Code: ch.Reason.Code}, Interrupts: ch.Interrupts, Weakens: ch.Weakens,
 		})
+	}
+	for _, m := range p.Warnings {
+		out.Warnings = append(out.Warnings, wire.Message{Code: m.Code, Address: string(m.Address)})
 	}
 	for _, m := range p.Errors {
 		out.Errors = append(out.Errors, wire.Message{Address: string(m.Address)})

@@ -171,16 +171,12 @@ func findAffected(p *wire.Plan, blocks map[string]bool) (addresses []string, har
 		return blocks[string(a.Block())] || blocks[lang.SettingsNode] && a != "" ||
 			slices.ContainsFunc(slices.Collect(a.Modules()), func(m spec.Address) bool { return blocks[string(m)] })
 	}
-	for i := range p.Changes {
-		ch := &p.Changes[i]
+	changes := withDeferred(p)
+	for i := range changes {
+		ch := &changes[i]
 		leaves := ch.To != "" && ch.To != ch.From && belongs(ch.From)
 		if ch.Action != string(plan.ActContinue) && (belongs(ch.Address) || leaves) {
 			addresses, harms = append(addresses, ch.Address), harms || doesHarm(ch)
-		}
-	}
-	for _, m := range p.Warnings { // A guest that is busy now is changed afterwards.
-		if action, ok := plan.DeferredAction(m.Code); ok && belongs(m.Address) {
-			addresses, harms = append(addresses, m.Address), harms || doesHarm(&wire.Change{Action: string(action)})
 		}
 	}
 	for _, m := range p.Errors {
