@@ -22,7 +22,7 @@ type appliance struct {
 	whole  *io.SectionReader   // the content of source
 	folder *os.Root            // nil for an OVA
 	files  map[string]*os.File // the folder's open files, by name
-	pieces joined              // the content of a split vmdk, which is the only disk
+	pieces []*io.SectionReader // the content of a split vmdk, which is the only disk
 }
 
 // openAppliance reads the description of an uncompressed OVA or OVF. The caller closes the result.
@@ -164,35 +164,13 @@ func (a *appliance) fileOf(m foreign.Member) *io.SectionReader {
 // content returns the file of a disk, with its chunks joined. For a split vmdk, that is a raw disk.
 func (a *appliance) content(d foreign.Disk) *io.SectionReader {
 	if d.IsSplit() {
-		return io.NewSectionReader(a.pieces, 0, d.Capacity)
+		return join(a.pieces)
 	}
-	var parts joined
-	var size int64
+	var parts []*io.SectionReader
 	for _, m := range d.Parts {
-		parts, size = append(parts, a.fileOf(m)), size+m.Size
+		parts = append(parts, a.fileOf(m))
 	}
-	return io.NewSectionReader(parts, 0, size)
-}
-
-// joined reads as its parts one after the other.
-type joined []*io.SectionReader
-
-// ReadAt implements io.ReaderAt.
-func (parts joined) ReadAt(p []byte, at int64) (n int, err error) {
-	for _, part := range parts {
-		if at < part.Size() && n < len(p) {
-			want := int(min(int64(len(p)-n), part.Size()-at))
-			if got, err := part.ReadAt(p[n:n+want], at); got < want {
-				return n + got, err
-			}
-			n += want
-		}
-		at = max(0, at-part.Size())
-	}
-	if n < len(p) {
-		return n, io.EOF
-	}
-	return n, nil
+	return join(parts)
 }
 
 // packing returns the format and compression of a disk's file. Repacked appliances are often wrong about gzip, which

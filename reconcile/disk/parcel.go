@@ -83,9 +83,8 @@ func (a *appliance) pack() (*io.SectionReader, error) {
 			}
 		}
 	}
-	var parts joined
-	var size int64
-	add := func(r io.ReaderAt, n int64) { parts, size = append(parts, io.NewSectionReader(r, 0, n)), size+n }
+	var parts []*io.SectionReader
+	add := func(r io.ReaderAt, n int64) { parts = append(parts, io.NewSectionReader(r, 0, n)) }
 	zeros := bytes.NewReader(make([]byte, 2*tarBlock))
 	for i, f := range files {
 		id, err := readFileVersion(f)
@@ -103,7 +102,7 @@ func (a *appliance) pack() (*io.SectionReader, error) {
 		add(zeros, -id.Size&(tarBlock-1))
 	}
 	add(zeros, 2*tarBlock)
-	return io.NewSectionReader(parts, 0, size), nil
+	return join(parts), nil
 }
 
 // IsParcelOf reports whether a file whose own SHA-256 is own is the parcel of an image with a digest. The two differ

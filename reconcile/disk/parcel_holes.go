@@ -20,19 +20,17 @@ import (
 
 // withoutHoles returns the parcel of a file that has a sparse digest.
 func withoutHoles(f *os.File, size int64) *io.SectionReader {
-	var parts joined
-	var total int64
+	var parts []*io.SectionReader
 	add := func(offset, length int64) {
 		head, _ := binary.Append(nil, binary.BigEndian, [2]int64{offset, length}) // It has a fixed size.
 		parts = append(parts, io.NewSectionReader(bytes.NewReader(head), 0, int64(len(head))),
 			io.NewSectionReader(f, offset, length))
-		total += int64(len(head)) + length
 	}
 	for offset, length := range dataOf(f, size) {
 		add(offset, length)
 	}
 	add(size, 0)
-	return io.NewSectionReader(parts, 0, total)
+	return join(parts)
 }
 
 var errNoParcel = errors.New("it is no parcel of a sparse file")
@@ -80,7 +78,7 @@ func (s *Store) withHoles(ctx context.Context, parcel, digest string, progress P
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return "", err
 	}
-	to, err := os.CreateTemp(s.dir, filepath.Base(path)+".*")
+	to, err := os.CreateTemp(s.dir, filepath.Base(path)+".*.work") // MakeRoom removes it after a crash.
 	if err != nil {
 		return "", err
 	}
