@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/internal/server/cloud"
 	"github.com/novaplan/novaplan/internal/server/cloud/openstack/rest"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func show(r *rest.Request) error {
@@ -40,7 +41,8 @@ func describe(r *rest.Request, i *cloud.Image) rest.Object {
 	return o
 }
 
-// strongHash returns the SHA-512 of an upload, as Glance does, or else whichever checksum the record has.
+// strongHash returns the SHA-512 of an upload, as Glance does, or else whichever checksum the record has. Clients
+// verify their downloads by it, which they can't with a sparse digest.
 func strongHash(i *cloud.Image) (algorithm, sum string) {
 	switch {
 	case i.SHA512 != "":
@@ -49,7 +51,7 @@ func strongHash(i *cloud.Image) (algorithm, sum string) {
 		return "", ""
 	case strings.HasPrefix(i.Block.Checksum, "sha512:"):
 		algorithm, sum, _ = strings.Cut(i.Block.Checksum, ":")
-	default:
+	case !spec.IsSparseDigest(i.Block.Content()):
 		algorithm, sum, _ = strings.Cut(i.Block.Content(), ":")
 	}
 	return algorithm, sum
