@@ -13,6 +13,7 @@ import (
 const (
 	bytesPerSecond         = 110 << 20 // a 1 Gbit/s link
 	holesPerSecond         = 20 << 30  // between what QEMU 7.2 and 10.0 achieve
+	hashedPerSecond        = 250 << 20 // by a host's QEMU
 	memoryFill             = 0.6       // part of a guest's memory that is in use, unless that was measured
 	qemuMiB                = 40        // resident memory of a QEMU beside that of its guest
 	changesPerSecond       = 256 << 10 // of a disk, in bytes
@@ -105,8 +106,8 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	switch {
 	case op.Action == state.Migrate && op.Kind == state.Live: // Each disk gets the whole bandwidth.
 		copying = max(float64(c.largest)/t.bandwidth, float64(c.disks)/t.link) + float64(c.memory)/t.bandwidth
-	case op.Action == state.Migrate && op.Kind == state.Cold && !op.OntoReplica: // The copy is read back, within the same limit.
-		copying = 2 * float64(c.disks) / t.bandwidth
+	case op.Action == state.Migrate && op.Kind == state.Cold && !op.OntoReplica: // Both hosts then hash at once.
+		copying = float64(c.disks)/t.bandwidth + float64(c.disks)/hashedPerSecond
 	case c.limit > 0: // A host's other backups wait for it.
 		copying = max(copying, float64(c.disks)/float64(c.limit))
 		onLink = max(onLink, copying/float64(t.backupsPerHost))

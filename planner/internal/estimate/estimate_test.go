@@ -67,10 +67,10 @@ func TestMovesShareTheirHostsLink(t *testing.T) {
 	}
 }
 
-func TestBandwidthLimitsTheComparisonOfAColdMove(t *testing.T) {
+func TestColdMoveSendsItsDataOnceAndHashesIt(t *testing.T) {
 	table := newTimetable(&state.Desired{Spec: &spec.Spec{Migration: spec.Migration{BandwidthMiBps: 2}}}, 1)
 	table.add(&state.Operation{Action: state.Migrate, Kind: state.Cold}, cargo{disks: 1000 * mib})
-	if got := int(table.seconds()); got != 1000+secondsPerMove {
+	if got := int(table.seconds()); got != 500+4+secondsPerMove {
 		t.Errorf("got %d s", got)
 	}
 }
