@@ -178,6 +178,24 @@ func TestDeletedImageIsPutBack(t *testing.T) {
 	}, "local", "shared")
 }
 
+func TestDeletedSparseImageIsPutBackAfterItHasGotAChecksum(t *testing.T) {
+	tier.Of(t, tier.CI)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 1, false)
+		f.spec.Images[0].Checksum, f.spec.Images[0].Digest = "", "sha256:"+strings.Repeat("1", 52)+spec.SparseMark
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.apply()
+		f.spec.Images[0].Checksum = "sha256:" + strings.Repeat("2", 64)
+		f.apply()
+		f.deleteByHand("np-image-*.qcow2")
+		f.checkFindings(drift.Image)
+		f.apply()
+		f.checkClean()
+	})
+}
+
 // The matrix can't take this scenario, because nobody can start its guests by hand.
 func TestKillAtEachStepOfPuttingASharedImageBack(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.CI)

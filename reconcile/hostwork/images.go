@@ -133,6 +133,9 @@ func (a *Access) imagesWith(inst *state.Instance, digest, owner string) (all []s
 		Address: inst.Image, Name: inst.Image.Short(), Location: inst.ImageSource, Checksum: inst.ImageChecksum,
 		Digest: digest,
 	}
+	if spec.IsSparseDigest(digest) { // A SHA-256 that the block has got since would become the file's digest.
+		former.Checksum = digest
+	}
 	former.Format, former.Compression = spec.FormatOfName(former.Location)
 	if former.Format == "" {
 		former.Format = inst.Pool.Traits().Format
