@@ -29,7 +29,11 @@ func (r *listReader) wantsSparseDigest(ctx context.Context, s *spec.Spec, image 
 			return spec.IsSparseDigest(all[at].Content())
 		}
 	}
-	return err == nil && r.Store.KnownDigest(*image) == "" && r.maySkipHoles(ctx, *image)
+	if r.Store.KnownDigest(*image) != "" {
+		return false
+	}
+	// A command that can't read the record is about to fail, and must not hash all holes first.
+	return err != nil && disk.IsSparse(*image) || r.maySkipHoles(ctx, *image)
 }
 
 // maySkipHoles reports whether a file is worth a sparse digest, and the record takes one.

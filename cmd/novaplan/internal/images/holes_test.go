@@ -13,7 +13,7 @@ import (
 )
 
 // TestImageKeepsItsKindOfDigest: otherwise hosts would not recognise their copies, and guests might be rebuilt. The
-// context has ended, so a SHA-256 of the holes fails at once, and leaves the digest empty.
+// context has ended, so a SHA-256 of the holes fails at once, and leaves the digest empty. Level 0 is a silent server.
 func TestImageKeepsItsKindOfDigest(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "os.raw")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -32,6 +32,7 @@ func TestImageKeepsItsKindOfDigest(t *testing.T) {
 		level    uint32
 		isSparse bool
 	}{
+		"out of reach":       {isSparse: true},
 		"new":                {other, state.Level, true},
 		"on older servers":   {other, state.Floor, false},
 		"known by SHA-256":   {spec.Image{Address: image.Address, Location: "/old.raw", Digest: plain}, state.Level, false},
@@ -42,14 +43,29 @@ func TestImageKeepsItsKindOfDigest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		var unread error
+		if c.level == 0 {
+			unread = os.ErrDeadlineExceeded
+		}
 		id := Identifier{
 			Store:   store,
-			InForce: func(context.Context) ([]spec.Image, error) { return []spec.Image{c.recorded}, nil },
-			Level:   func(context.Context) (uint32, error) { return c.level, nil },
+			InForce: func(context.Context) ([]spec.Image, error) { return []spec.Image{c.recorded}, unread },
+			Level:   func(context.Context) (uint32, error) { return c.level, unread },
 		}
 		s := &spec.Spec{Images: []spec.Image{image, other}}
 		if id.IdentifyEach(ctx, s, state.Real); spec.IsSparseDigest(s.Images[0].Digest) != c.isSparse {
 			t.Errorf("an image that is %s has the digest %q", name, s.Images[0].Digest)
+		}
+	}
+}
+
+func TestSparseSourceNeedsRoomForItsDataTwice(t *testing.T) {
+	for digest, fits := range map[string]bool{"sha256:1": true, "sha256:1" + spec.SparseMark: false} {
+		f := localFile{image: spec.Image{Address: "volume.v", Location: "/v.qcow2", Digest: digest}, size: 2 << 30}
+		f.FreeBytes = 3 << 30
+		all := Sources{{File: f.image}}
+		if all.CheckServers(Uploads{files: []localFile{f}}); (all[0].Err == nil) != fits {
+			t.Errorf("with the digest %s: %v", digest, all[0].Err)
 		}
 	}
 }

@@ -77,7 +77,8 @@ func (id *Identifier) IdentifyEach(ctx context.Context, s *spec.Spec, mode state
 			image.Digest = id.Store.KnownDigest(*image)
 		}
 		if isSparse || image.Content() == "" && !spec.IsURL(image.Location) {
-			image.Digest, _ = id.digestOf(ctx, *image, isSparse) // A broken or missing file is reported when a plan needs it.
+			// A broken or missing file is reported when a plan needs it.
+			image.Digest, _ = id.digestOf(ctx, *image, isSparse)
 		}
 	}
 	return errs

@@ -137,25 +137,30 @@ func (id *Identifier) IdentifySources(ctx context.Context, s *spec.Spec, all Sou
 }
 
 // CheckServers forgives the sources that only the servers have, and notes those for which they lack room. Conversions
-// take turns if they must, so each has to fit beside all uploads.
+// take turns if they must, so each has to fit beside all uploads. The leader first gives a sparse upload its holes
+// back, in another file.
 func (all Sources) CheckServers(servers Uploads) {
 	var sent int64
-	counted, free := map[string]bool{}, int64(0)
+	counted, unpacked, free := map[string]bool{}, map[spec.Address]int64{}, int64(0)
 	for i := range servers.files {
 		f := &servers.files[i]
 		if f.isDue() && !f.Stored && !counted[f.image.Content()] {
 			sent, counted[f.image.Content()] = sent+f.size, true
 		}
+		if f.isDue() && spec.IsSparseDigest(f.image.Content()) {
+			unpacked[f.image.Address] = f.size
+		}
 		free = max(free, f.FreeBytes)
 	}
 	for i := range all {
-		switch s := &all[i]; {
+		s := &all[i]
+		switch room := s.room + unpacked[s.File.Address]; {
 		case s.IsMissing() && servers.isOnlyOnServers(s.File.Address):
 			s.Err = nil
-		case s.Err == nil && free > 0 && sent+s.room > free:
+		case s.Err == nil && free > 0 && sent+room > free:
 			s.Err = fmt.Errorf("the uploads take %s in each server's data_dir for a while, and its conversion at "+
 				"least %s more, but the server has %s to spare: make room there, or import fewer machines at once",
-				phrase.Bytes(sent), phrase.Bytes(s.room), phrase.Bytes(free))
+				phrase.Bytes(sent), phrase.Bytes(room), phrase.Bytes(free))
 		}
 	}
 }
