@@ -33,7 +33,7 @@ func UploadDigest(source string) string {
 // IsUpload reports whether the image is one that a client has uploaded to the servers.
 func (i *Image) IsUpload() bool { return UploadDigest(i.Location) != "" }
 
-// Content returns the SHA-256 of the image, "" when it isn't known.
+// Content returns the SHA-256 or the sparse digest of the image, "" when it isn't known.
 func (i *Image) Content() string {
 	if strings.HasPrefix(i.Checksum, "sha256:") {
 		return i.Checksum

@@ -109,7 +109,7 @@ func hashFile(ctx context.Context, f *os.File, size int64, want checksum, progre
 	return hashes.verify()
 }
 
-// NewDigester returns the hash that computes the kind of digest that another is.
+// NewDigester returns a hash that computes the same kind of digest as like.
 func NewDigester(like string) hash.Hash {
 	if spec.IsSparseDigest(like) {
 		return &sparseHash{Hash: sha256.New()}

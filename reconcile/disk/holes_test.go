@@ -120,7 +120,8 @@ func TestParcelLacksTheHoles(t *testing.T) {
 		"changed": bytes.Replace(parcel, []byte("data"), []byte("date"), 1),
 		"moved":   append(append(bytes.Clone(parcel[:7]), 1), parcel[8:]...),
 	} {
-		if got := IsParcelOf(bytes.NewReader(sent), int64(len(sent)), sha256Of(sent), image.Digest); got != (name == "whole") {
+		got := IsParcelOf(bytes.NewReader(sent), int64(len(sent)), sha256Of(sent), image.Digest)
+		if got != (name == "whole") {
 			t.Errorf("a parcel that is %s passes: %v", name, got)
 		}
 		kept := filepath.Join(t.TempDir(), "upload")

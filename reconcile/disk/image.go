@@ -45,7 +45,7 @@ type File struct {
 	poolQuota     *int64 // the bytes that its stack's copies may have in a pool; nil for no limit
 	open          func(context.Context) (io.ReadSeekCloser, error)
 	verify        func() error // fails if the content may have changed since it was verified
-	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
+	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are verified
 	// copyInto takes the place of open; see NewCopiedFile.
 	copyInto func(ctx context.Context, volume string) error
 	// convert returns what pools get in place of this file, under the same Digest. It is nil if they get the file.
@@ -61,7 +61,7 @@ type converter func(context.Context, Progress) (File, error)
 
 // NewStreamedFile returns a File that is read once, sequentially, from the reader that open returns. check, if not nil,
 // is called afterwards to verify that the data matched the digest. The source is another pool, which may delete the
-// image once it is unused there, so every upload of the file is read back and compared. Operations may share an upload,
+// image once it is unused there, so every upload of the file is verified. Operations may share an upload,
 // so the reader must depend on open's context only.
 func NewStreamedFile(
 	format string, size, virtual int64, digest string,

@@ -15,7 +15,8 @@ import (
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 )
 
-// withRealFiles has a guest that is off, so that only copies take time. Its blanks are the source and the backups' place.
+// withRealFiles has a guest that is off, so that only copies take time. Its blanks are the image, the source
+// and the backups' place.
 const withRealFiles = `
 image "counter" { source = %q }
 

@@ -85,7 +85,7 @@ func (c volumeCopy) compare(ctx context.Context, disks []domainxml.CopierSource)
 }
 
 // beginComparison starts to compare two nodes. A compressed increment is compared only where it or its source has
-// clusters. A full copy has them everywhere, most of them zeros, which a mirror passes faster.
+// clusters. A full copy may have them everywhere, most of them zeros, which a mirror passes faster.
 func (c volumeCopy) beginComparison(ctx context.Context, monitor storagexml.Monitor, original, copied string) error {
 	if !c.Compress || c.Full {
 		return monitor.CompareNodes(original, copied, c.Bytes, c.BytesPerSecond)

@@ -14,9 +14,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// CopyDisk implements hypervisor.Domains with a backup job: QEMU copies the disk as it was when the job
-// began, regardless of later writes. A stopped domain has no QEMU, so a paused one is started just for its disk, and
-// ends with the connection. libvirt's own volume cloning is avoided because it blocks all other work in the pool.
+// CopyDisk implements hypervisor.Domains with a backup job: QEMU copies the disk as it was when the job began,
+// regardless of later writes. A stopped domain has no QEMU, so a paused one is started just for its disk, and ends with
+// the connection. libvirt's own volume cloning is avoided because it blocks all other work in the pool.
 func (h *host) CopyDisk(
 	ctx context.Context, id, disk, to string, bytesPerSecond int64, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {

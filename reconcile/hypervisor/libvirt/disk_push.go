@@ -16,7 +16,8 @@ import (
 // A job that copies a whole disk visits each hole, and notes it in the target as zeros. That takes minutes and 128 MiB
 // for each TiB. So a large file gets a job in pull mode instead, whose scratch file is the target. QEMU serves that as
 // an overlay of the disk, which shows the job's instant. The controller asks where it has data, and has QEMU cache
-// that in the overlay. The target then has all data, and its holes read as zeros.
+// that in the overlay. The target then has all data, and its holes read as zeros. It must be new, because whatever it
+// has already passes for a block that the job has saved.
 
 // skipHolesFrom is the size from which a disk's holes take a job long enough to be worth a tunnel.
 const skipHolesFrom = 8 << 30
@@ -29,7 +30,7 @@ type pushing struct {
 	socket string // of the job's NBD server, if it is in pull mode
 }
 
-// preparePush takes vetted copies. If one that is whole is large, all such copies of files skip their holes.
+// preparePush chooses the job for vetted copies. All whole copies of files skip their holes if one of them is large.
 func (h *host) preparePush(ctx context.Context, dom golibvirt.Domain, copies []backupCopy) (*pushing, error) {
 	p := &pushing{h: h, dom: dom, copies: copies}
 	var isWorthIt bool
@@ -77,8 +78,8 @@ func (d bitmaps) vetSkipping(copies []backupCopy) (isWorthIt bool, err error) {
 	return isWorthIt, err
 }
 
-// needsOwnJobs reports whether a job in pull mode has a copy that the controller doesn't fill. Then all get jobs of
-// our own, whose instant is another.
+// needsOwnJobs reports whether a job in pull mode has a copy that caching can't fill. A job of our own begins at a
+// later instant than libvirt's, so all copies then get one.
 func (p *pushing) needsOwnJobs() bool {
 	return p.socket != "" && slices.ContainsFunc(p.copies, func(c backupCopy) bool { return !c.skipsHoles })
 }

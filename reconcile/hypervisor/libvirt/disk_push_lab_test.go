@@ -36,10 +36,11 @@ func newSparseGuest(t *testing.T, lab *labtest.Lab) *sparseGuest {
 	image := g.create(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 64 << 20})
 	lab.Exec("kvm1", "qemu-io", "-c", "write -P 1 0 6M", "-c", "write -c -P 2 63M 1M", image)
 	overlay := hypervisor.VolumeSpec{Format: "qcow2", Bytes: sparseBytes, BackingPath: image, BackingFormat: "qcow2"}
+	raw := hypervisor.VolumeSpec{Format: "raw", Bytes: sparseBytes}
 	g.def.Disks = []hypervisor.Disk{
 		{Path: g.create(overlay), Format: "qcow2", Role: hypervisor.DiskRoot},
 		{Path: g.empty(), Format: "qcow2", Role: hypervisor.DiskEphemeral},
-		{Path: g.create(hypervisor.VolumeSpec{Format: "raw", Bytes: sparseBytes}), Format: "raw", Role: hypervisor.DiskSwap},
+		{Path: g.create(raw), Format: "raw", Role: hypervisor.DiskSwap},
 	}
 	must(t, g.host.DefineDomain(t.Context(), g.def))
 	must(t, g.host.StartDomain(t.Context(), g.def.UUID))

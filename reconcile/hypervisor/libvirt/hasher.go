@@ -127,8 +127,8 @@ func copierMonitor(rpc *golibvirt.Libvirt, dom golibvirt.Domain) storagexml.Moni
 	return func(command string) (string, error) { return rpc.QEMUDomainMonitorCommand(dom, command, 0) }
 }
 
-// hasNoHasher reports whether a host has refused something that only its hasher would have needed, if that has not
-// passed its test yet.
+// hasNoHasher reports whether an error means that a host can't compute checksums. Ask only about errors that precede
+// the hasher's test, because later ones may be the disk's.
 func hasNoHasher(err error) bool {
 	return isRefusal(err) || errors.Is(err, hypervisor.ErrNoSpace) || errors.Is(err, hypervisor.ErrUnsupported)
 }

@@ -40,7 +40,8 @@ func (s *sending) compareSums(ctx context.Context, r hypervisor.Range, isDense b
 	if err != nil {
 		return err
 	}
-	sample, rest := start[max(0, len(start)-hypervisor.PieceSector):], hypervisor.Range{Offset: head, Length: r.End() - head}
+	sample := start[max(0, len(start)-hypervisor.PieceSector):]
+	rest := hypervisor.Range{Offset: head, Length: r.End() - head}
 	open := func(h *host, file string, fn func(summedFile) error) error {
 		disks := []domainxml.CopierSource{{Path: file, ReadOnly: true}}
 		return h.withHashers(ctx, s.guest, disks, anyFrames, func(dom golibvirt.Domain, hashers []hasher) error {

@@ -143,8 +143,8 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 	return at, group.Wait()
 }
 
-// skipHole passes over a hole of the source at an offset, if that is beyond the former end of a file. It leaves the last
-// byte before end.
+// skipHole passes over a hole of the source at an offset, if that is beyond the former end of a file. It leaves the
+// last byte before end.
 func (u *upload) skipHole(at, unit, end int64) int64 {
 	if !u.isBeyondFormerEnd(at) || u.content != u.source {
 		return 0
@@ -199,7 +199,7 @@ func (u *upload) isBeyondFormerEnd(at int64) bool {
 	return u.to.isFile() && u.to.length != unmeasured && at >= u.to.length
 }
 
-// trimZeros removes the clusters of zeros at both ends of a chunk, and returns how many bytes that were at its beginning.
+// trimZeros removes the clusters of zeros at both ends of a chunk, and returns how far the rest is into it.
 func trimZeros(chunk []byte) (rest []byte, skipped int64) {
 	const cluster = hypervisor.ClusterBytes
 	for len(chunk) >= cluster && isZeros(chunk[:cluster]) {

@@ -63,8 +63,8 @@ func newHeader(clusterBits uint32, size, l1, refcounts uint64) qcow2.Header {
 }
 
 // HashPiece returns the SHA-256 of the piece of a node that begins at offset, which is HeadBytes or more. Its length is
-// that of the n-th Frame in the node frames. It reads as zeros beyond the node's end, and beyond limit bytes unless that
-// is 0. Others may write to the rest of the node meanwhile, and hash pieces at other offsets.
+// that of the n-th Frame in the node frames. It reads as zeros beyond the node's end, and beyond limit bytes unless
+// that is 0. Others may write to the rest of the node meanwhile, and hash pieces at other offsets.
 func (m Monitor) HashPiece(node string, offset, limit int64, frames string, n int) (string, error) {
 	name := fmt.Sprintf("np-piece-%x", offset)
 	window := object{"driver": "raw", "file": node, "offset": offset - hypervisor.HeadBytes, "force-share": true}
