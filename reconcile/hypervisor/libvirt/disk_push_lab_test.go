@@ -96,7 +96,18 @@ func (g *sparseGuest) check(what string, copies []hypervisor.DiskCopy, models []
 // TestCopiesSkipHoles makes each kind of whole copy of large disks, while their guest runs and while it is off.
 func TestCopiesSkipHoles(t *testing.T) {
 	tier.Of(t, tier.All)
-	g, ctx := newSparseGuest(t, shared.Get(t)), t.Context()
+	copyInEachWay(t, shared.Get(t))
+}
+
+// TestCopiesSkipHolesOnDebian13: nothing reads a snapshot back, so a QEMU that ignored the requests to cache its data
+// would go unnoticed.
+func TestCopiesSkipHolesOnDebian13(t *testing.T) {
+	tier.Of(t, tier.All)
+	copyInEachWay(t, labtest.Up(t, 1, labtest.Traits("kvm1", "release=trixie,"+shipped)))
+}
+
+func copyInEachWay(t *testing.T, lab *labtest.Lab) {
+	g, ctx := newSparseGuest(t, lab), t.Context()
 	for _, state := range []string{"running", "stopped"} {
 		if state == "stopped" {
 			must(t, g.host.DestroyDomain(ctx, g.def.UUID))
