@@ -36,10 +36,11 @@ func newSparseGuest(t *testing.T, lab *labtest.Lab) *sparseGuest {
 	image := g.create(hypervisor.VolumeSpec{Format: "qcow2", Bytes: 64 << 20})
 	lab.Exec("kvm1", "qemu-io", "-c", "write -P 1 0 6M", "-c", "write -c -P 2 63M 1M", image)
 	overlay := hypervisor.VolumeSpec{Format: "qcow2", Bytes: sparseBytes, BackingPath: image, BackingFormat: "qcow2"}
+	raw := hypervisor.VolumeSpec{Format: "raw", Bytes: sparseBytes}
 	g.def.Disks = []hypervisor.Disk{
 		{Path: g.create(overlay), Format: "qcow2", Role: hypervisor.DiskRoot},
 		{Path: g.empty(), Format: "qcow2", Role: hypervisor.DiskEphemeral},
-		{Path: g.create(hypervisor.VolumeSpec{Format: "raw", Bytes: sparseBytes}), Format: "raw", Role: hypervisor.DiskSwap},
+		{Path: g.create(raw), Format: "raw", Role: hypervisor.DiskSwap},
 	}
 	must(t, g.host.DefineDomain(t.Context(), g.def))
 	must(t, g.host.StartDomain(t.Context(), g.def.UUID))
@@ -95,7 +96,18 @@ func (g *sparseGuest) check(what string, copies []hypervisor.DiskCopy, models []
 // TestCopiesSkipHoles makes each kind of whole copy of large disks, while their guest runs and while it is off.
 func TestCopiesSkipHoles(t *testing.T) {
 	tier.Of(t, tier.All)
-	g, ctx := newSparseGuest(t, shared.Get(t)), t.Context()
+	copyInEachWay(t, shared.Get(t))
+}
+
+// TestCopiesSkipHolesOnDebian13: nothing reads a snapshot back, so a QEMU that ignored the requests to cache its data
+// would go unnoticed.
+func TestCopiesSkipHolesOnDebian13(t *testing.T) {
+	tier.Of(t, tier.All)
+	copyInEachWay(t, labtest.Up(t, 1, labtest.Traits("kvm1", "release=trixie,"+shipped)))
+}
+
+func copyInEachWay(t *testing.T, lab *labtest.Lab) {
+	g, ctx := newSparseGuest(t, lab), t.Context()
 	for _, state := range []string{"running", "stopped"} {
 		if state == "stopped" {
 			must(t, g.host.DestroyDomain(ctx, g.def.UUID))
