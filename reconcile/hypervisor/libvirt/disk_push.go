@@ -3,6 +3,7 @@ package libvirt
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
 	"time"
 
@@ -124,9 +125,14 @@ func (p *pushing) fill(ctx context.Context, disks []hypervisor.DiskCopy, progres
 		if !c.skipsHoles {
 			continue
 		}
+		var layout *diskstream.Layout
 		err := p.h.withExport(ctx, uuidText(p.dom.UUID), p.socket, c.dev, withAllocation, func(export *nbd.Client) error {
-			return cacheData(ctx, export, sumOfLimits(disks), progress)
+			layout = diskstream.NewLayout(export.Size())
+			return cacheData(ctx, export, layout, sumOfLimits(disks), progress)
 		})
+		if err == nil && layout.DataBytes() > 0 {
+			err = p.checkCached(ctx, c, layout.LastData())
+		}
 		if err == nil {
 			err = p.h.onBitmaps(ctx, p.dom, func(d bitmaps) error { return d.checkPulling(p.copies) })
 		}
@@ -137,10 +143,37 @@ func (p *pushing) fill(ctx context.Context, disks []hypervisor.DiskCopy, progres
 	return nil
 }
 
-// cacheData has QEMU copy all data of an export into its file, at a speed unless that is 0. It leaves alone what the
-// file has already.
+// checkCached fails unless a copy's target itself has the data at an offset. NBD lets a server ignore requests to
+// cache, and the copy would then pass for an empty disk. The export that this adds ends with libvirt's job.
+func (p *pushing) checkCached(ctx context.Context, c backupCopy, offset int64) error {
+	name := "np-cached-" + c.dev
+	err := p.h.onBitmaps(ctx, p.dom, func(d bitmaps) error {
+		node, err := d.targetNode(c)
+		if err != nil {
+			return err
+		}
+		return d.run("block-export-add",
+			arguments{"type": "nbd", "id": name, "node-name": node, "name": name, "allocation-depth": true})
+	})
+	if err != nil {
+		return err
+	}
+	return p.h.withExport(ctx, uuidText(p.dom.UUID), p.socket, name, []string{nbd.Depth}, func(export *nbd.Client) error {
+		var depth uint32
+		err := export.Extents(nbd.Depth, offset, 512, func(_, _ int64, layer uint32) { depth = layer })
+		if err == nil && depth != 1 {
+			err = fmt.Errorf("%w: QEMU was asked to copy the data of %s, and has left out that at byte %d",
+				hypervisor.ErrRefused, c.Path, offset)
+		}
+		return err
+	})
+}
+
+// cacheData finds the data of an export, and has QEMU copy it into the export's file, at a speed unless that is 0. It
+// leaves alone what the file has already.
 func cacheData(
-	ctx context.Context, export *nbd.Client, bytesPerSecond int64, progress func(hypervisor.JobProgress),
+	ctx context.Context, export *nbd.Client, layout *diskstream.Layout, bytesPerSecond int64,
+	progress func(hypervisor.JobProgress),
 ) error {
 	reported := time.Now()
 	report := func(done, total int64) {
@@ -149,7 +182,6 @@ func cacheData(
 			reported = time.Now()
 		}
 	}
-	layout := diskstream.NewLayout(export.Size())
 	if err := layout.FindUncached(export, func(scanned int64) { report(scanned, export.Size()) }); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package diskstream
 
 import (
 	"context"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,6 +18,18 @@ func (l *Layout) FindUncached(d Disk, progress func(int64)) error {
 		}
 		progress(offset + length)
 	})
+}
+
+// LastData returns the offset of the last cluster with data, or 0 if there is none.
+func (l *Layout) LastData() int64 {
+	for table, clusters := range slices.Backward(l.data) {
+		for n := int64(table+1)*perTable - 1; clusters != nil && n >= int64(table)*perTable; n-- {
+			if l.data.has(n) {
+				return n * cluster
+			}
+		}
+	}
+	return 0
 }
 
 // Cache has QEMU copy the data of a layout into the export's own file, so that none of it leaves the host. It must

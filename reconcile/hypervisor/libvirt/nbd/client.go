@@ -14,6 +14,9 @@ import (
 // Allocation is the context whose extents have the flag ReadsAsZero.
 const Allocation = "base:allocation"
 
+// Depth is the context whose flags say which file of a chain has an extent: 1 for the top one, and 0 for none.
+const Depth = "qemu:allocation-depth"
+
 // Bitmap returns the context of an exported bitmap, whose extents have the flag Dirty.
 func Bitmap(name string) string { return "qemu:dirty-bitmap:" + name }
 
