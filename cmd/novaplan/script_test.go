@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"net"
 	"os"
@@ -96,8 +97,13 @@ func TestScriptsOfRarerCases(t *testing.T) {
 
 // TestScriptsInRealTime runs the scripts that start servers or background processes, or wait.
 func TestScriptsInRealTime(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.CI, tier.All)
 	files := slices.DeleteFunc(scripts(t), func(file string) bool { return !takesRealTime(t, file) })
+	if testing.Short() && !tier.Reaches(t, tier.All) { // Under the race detector, CI has time for a third of them.
+		files = slices.DeleteFunc(files, func(file string) bool {
+			return crc32.ChecksumIEEE([]byte(filepath.Base(file)))%3 != 0
+		})
+	}
 	testscript.Run(t, realTimeParams(files...))
 }
 

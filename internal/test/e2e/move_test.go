@@ -20,7 +20,7 @@ import (
 // UEFI variables must survive, although the backing image has another name on the other host. No file name is ever
 // reused, so late deletions, which libvirt can't prevent, find nothing to delete.
 func TestMovesThereAndBack(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	shared, local, _ := strings.Cut(pair, "instance \"local\" {")
 	local = strings.NewReplacer("flavor.tiny", "flavor.uefi", "image.linux", "image.uefi").Replace(local)

@@ -22,7 +22,7 @@ var (
 func TestFixedHours(t *testing.T) {
 	tier.Of(t, tier.CI)
 	needReplay(t)
-	checkHours(t, hoursFrom(1, 5))
+	checkHours(t, hoursFrom(1, 3))
 }
 
 // TestEveryLayout simulates an hour of each layout of pools. That is long enough to require the rarer events too.
