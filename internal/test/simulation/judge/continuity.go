@@ -34,6 +34,7 @@ func (j *Judge) head(id DiskID) Data {
 }
 
 func (j *Judge) setHead(id DiskID, data Data) {
+	delete(j.beforeUndo, id)
 	j.pasts[id] = append(j.pastOf(id), version{data, j.Counts[Events], j.event.At})
 }
 
@@ -120,7 +121,10 @@ func (j *Judge) judgeSwitch(id DiskID, data Data, who string) {
 	j.Counts[Switches]++
 	before, wasStarted := j.beforeStart[id]
 	isUnknowable := wasStarted && data == before.data && j.wasDestroyed(j.recorded[id], before.at)
-	if !isUnknowable && !j.hasConsent(id.Owner(), Never, Never, func(c *consent) bool { return c.findBranch(id, data) >= 0 }) {
+	last, wasUndone := j.beforeUndo[id]
+	goesOn := wasUndone && data == last && j.event.ByHand
+	isBranch := func(c *consent) bool { return c.findBranch(id, data) >= 0 }
+	if !isUnknowable && !goesOn && !j.hasConsent(id.Owner(), Never, Never, isBranch) {
 		j.failf(Continuity, "%s %s instead of %s, and no plan says so", who, j.describe(data), j.describe(j.head(id)))
 	}
 	j.setHead(id, data)
@@ -159,7 +163,8 @@ func (j *Judge) undoSwitch(c *consent, id DiskID) {
 			at = c.findBranch(id, data)
 		}
 	}
-	if data := c.branches[id][at].data; data != j.head(id) {
+	if data, last := c.branches[id][at].data, j.head(id); data != last {
 		j.setHead(id, data)
+		j.beforeUndo[id] = last
 	}
 }

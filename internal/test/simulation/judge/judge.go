@@ -100,6 +100,9 @@ type Judge struct {
 	// beforeStart has what each disk had when its guest was last started by hand. If a disaster takes all writes since,
 	// no host can tell of them.
 	beforeStart map[DiskID]version
+	// beforeUndo has what a guest saw last of each disk whose replacement has failed, until it has seen anything else.
+	// Only the record has gone back, so whoever starts the domain by hand goes on from there.
+	beforeUndo map[DiskID]Data
 
 	pasts    map[DiskID][]version
 	origins  map[Data]origin
@@ -116,6 +119,7 @@ func New() *Judge {
 		destroyed: map[Place]Time{}, recorded: map[DiskID][]Disk{}, entries: map[DiskID]entry{},
 		pasts: map[DiskID][]version{}, origins: map[Data]origin{}, tips: map[Data]*tip{},
 		firmware: map[firmwareID]*firmware{}, forgotten: map[DiskID]bool{}, beforeStart: map[DiskID]version{},
+		beforeUndo: map[DiskID]Data{},
 	}
 }
 

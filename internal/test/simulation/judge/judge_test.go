@@ -265,6 +265,9 @@ func TestContinuity(t *testing.T) {
 	byHand := func() *story {
 		return newStory().crash().copy("a", "b").as(Cause{ByHand: true}).start("a").as(Cause{}).write().crash()
 	}
+	undone := func() *story {
+		return backedUp().replace("backup").copy("backup", "b").start("b").write().power(Off).trash("b", retention).end(Failed)
+	}
 	verdicts{
 		"a blanked disk":                 {newStory().copy("", "a"), "an empty disk instead"},
 		"the same, old record":           {newStory().restoreOldRecord("a").copy("", "a"), "an empty disk instead"},
@@ -282,9 +285,11 @@ func TestContinuity(t *testing.T) {
 		"a restore":               {backedUp().replace("backup").copy("backup", "b").start("b"), ""},
 		"of another backup":       {backedUp().replace("backup").copy("old", "b").start("b"), "no plan says so"},
 		"one that does nothing":   {backedUp().replace("backup").start("a").end(Succeeded), "still has"},
-		"one that is undone": {
-			backedUp().replace("backup").copy("backup", "b").start("b").write().power(Off).trash("b", retention).
-				end(Failed).start("a"), "",
+		"one that is undone":      {undone().start("a"), ""},
+		"its disk afterwards":     {undone().start("b"), "no plan says so"},
+		"its disk, by hand":       {undone().as(Cause{ByHand: true}).start("b"), ""},
+		"its disk, by hand, after a write to the old one": {
+			undone().start("a").write().crash().as(Cause{ByHand: true}).start("b"), "no plan says so",
 		},
 		"a TPM that goes on":   {newStory().withTPM("1;").crash().withTPM("1;2;"), ""},
 		"a TPM that goes back": {newStory().withTPM("1;").withTPM("1;2;").crash().withTPM("1;3;"), "TPM"},
