@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -59,6 +61,68 @@ func TestRestoreOnAReinstalledHost(t *testing.T) {
 }
 
 // The keys in a guest's TPM may unlock a volume that has outlived its host's disks.
+func TestAGuestOnASharedVolumeSurvivesAReinstallation(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.spec.Pools = append(f.spec.Pools,
+			spec.Pool{Address: "pool.share", Name: "share", Type: spec.PoolDir, Path: "/srv/share", Shared: true})
+		f.bootFromVolumes()
+		f.spec.Instances, f.spec.Volumes = f.spec.Instances[:1], f.spec.Volumes[:1]
+		f.spec.Volumes[0].Pool = "pool.share"
+		f.applyOnFirst()
+		written := f.writeAll(1)
+		f.world.Reinstall("kvm1")
+		f.world.Wipe("kvm1") // That takes only its config drive.
+		f.apply()
+		f.checkSees("after the reinstallation", written)
+		f.checkPlanEmpty()
+	})
+}
+
+func TestAHostIsReinstalledWhileDisksMove(t *testing.T) {
+	for _, step := range []string{"switch", "stamp", "clean"} {
+		for _, isWiped := range []bool{false, true} {
+			t.Run(fmt.Sprint(step, "/wiped=", isWiped), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { reinstallInMove(t, step, isWiped) })
+			})
+		}
+	}
+}
+
+func reinstallInMove(t *testing.T, step string, isWiped bool) {
+	f := newFleet(t, 2, false)
+	reinstall := sync.OnceFunc(func() {
+		if f.world.Reinstall("kvm1"); isWiped {
+			f.world.Wipe("kvm1")
+		}
+	})
+	f.opts.Trace = func(op state.Operation, at string, when operation.TracePoint) {
+		if op.Action == state.MoveDisks && at == step && when == operation.Before {
+			reinstall()
+		}
+	}
+	f.startController()
+	defer f.kill()
+	in, written := f.stoppedGuest()
+	f.spec.Instances[0].Pool = "pool.b"
+	f.apply()
+	f.apply()
+	time.Sleep(time.Hour)
+	if f.only().Phase == state.Frozen {
+		f.resolve(in.Address, "")
+	}
+	if op := f.rec.State().Busy(in.Address); op != nil {
+		t.Fatalf("the move is still open:\n%s", f.dump())
+	}
+	if f.setPower(spec.Running); isWiped {
+		f.apply()
+		f.do(plan.Ask{Action: plan.AskRebuild, Instance: in.Address})
+		written = sim.Data{}
+	}
+	f.apply()
+	f.checkSees("at the end", []sim.Data{written})
+	f.checkPlanEmpty()
+}
+
 func TestRebuildOnAReinstalledHostKeepsTheFirmware(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, false)

@@ -68,7 +68,7 @@ func (r *Runner) readDomain(
 func (r *Runner) requireDomain(ctx context.Context) (*hypervisor.Domain, error) {
 	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
 	if err == nil && d == nil {
-		return nil, fmt.Errorf("%w: %s has no domain of %s", ErrInvalid, r.hostName(r.inst.Host), r.inst.Address)
+		return nil, fmt.Errorf("%w: %s %w of %s", ErrInvalid, r.hostName(r.inst.Host), errNoDomain, r.inst.Address)
 	}
 	return d, err
 }

@@ -27,6 +27,9 @@ var (
 // errArrived is returned by an undo that finds the guest already at the migration's destination.
 var errArrived = errors.New("it has arrived")
 
+// errNoDomain means that the instance's own host answers, and lacks its domain.
+var errNoDomain = errors.New("has no domain")
+
 // isUnanswered reports whether err means that the host gave no answer, so that its state is unknown.
 func isUnanswered(err error) bool { return hypervisor.IsUnanswered(err) }
 

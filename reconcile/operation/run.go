@@ -269,7 +269,7 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 	case errors.Is(cause, ErrFrozen), errors.Is(cause, ErrAhead):
 		return Outcome{End: Parked, Err: cause, Frozen: true, Revoking: r.findMisplacedGuest(ctx) != nil}
 	case r.isPastFinalStep(reached) && r.journal().UndoCause() == nil:
-		return Outcome{End: Parked, Err: cause}
+		return Outcome{End: Parked, Err: cause, Frozen: errors.Is(cause, errNoDomain)} // No wait brings a domain back.
 	case isSilent(cause) && r.isOnFencedHost():
 		return r.abandonOnFencedHost(ctx, cause)
 	case seq.ParksIfUnknown && errors.Is(cause, hypervisor.ErrUnknown):

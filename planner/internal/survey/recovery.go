@@ -54,7 +54,7 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 		return true
 	}
 	j := l.restoreMissing(inst)
-	if j != nil && isLost {
+	if j != nil && (isLost || lacksFiles(inst)) { // Swap and a config drive are no loss, and are made again.
 		markRecovery(j, loss.Disks)
 	}
 	return j != nil
@@ -62,8 +62,11 @@ func (l *Locator) admitDamaged(inst *fleet.Instance, loss Loss) bool {
 
 // mayLackFiles reports whether any file of an instance is missing, or lies in a pool that plans don't list.
 func mayLackFiles(inst *fleet.Instance) bool {
-	return inst.Have.Pool.Traits().Networked ||
-		slices.ContainsFunc(inst.Have.Disks, func(d state.Disk) bool { return inst.Host.Observed.Lacks(d.Path) })
+	return inst.Have.Pool.Traits().Networked || lacksFiles(inst)
+}
+
+func lacksFiles(inst *fleet.Instance) bool {
+	return slices.ContainsFunc(inst.Have.Disks, func(d state.Disk) bool { return inst.Host.Observed.Lacks(d.Path) })
 }
 
 func describeLoss(inst *fleet.Instance, loss Loss, verb string) plan.Message {
