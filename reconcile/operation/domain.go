@@ -95,10 +95,7 @@ func hasPower(powers ...hypervisor.Power) func(context.Context, *Runner) (bool, 
 		if err != nil {
 			return false, err
 		}
-		if slices.Contains(powers, d.Power) {
-			return true, nil
-		}
-		return false, nil
+		return slices.Contains(powers, d.Power), nil
 	}
 }
 
