@@ -40,6 +40,18 @@ import (
 // Compute decides what has to be done so that the fleet matches st.Desired. It is pure: equal arguments give equal
 // plans, byte for byte. obs may be nil; then nothing was observed, and nothing is decided about existing instances.
 func Compute(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *plan.Plan {
+	if len(o.Asks) > 0 {
+		if part, seen, ok := Excerpt(st, obs, o.About); ok {
+			if p := computeAll(part, seen, now, o); !IsRefusal(p) {
+				return p
+			}
+		}
+	}
+	return computeAll(st, obs, now, o)
+}
+
+// computeAll is Compute for all that it is given.
+func computeAll(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *plan.Plan {
 	st, obs, refusals := assume(st, obs, o)
 	given := input.New(st, obs, now, o)
 	if refusals = append(refusals, tenancy.Refusals(given)...); len(refusals) > 0 {

@@ -36,6 +36,20 @@ type Explanation struct {
 // record has the address.
 func Explain(st state.State, obs *observed.Fleet, now time.Time, o plan.Options, address spec.Address) *Explanation {
 	o.Tenant = address.Tenant()
+	if part, seen, ok := Excerpt(st, obs, []spec.Address{address}); ok {
+		alone := o
+		alone.About = []spec.Address{address}
+		// What is to become of a guest may depend on all others, but not so the ranking of one that stays as it is.
+		if e := explainAmong(part, seen, now, alone, address); e != nil && e.Host != "" && e.Change == nil &&
+			e.Unplaced == nil && st.HostMode(e.Host) == spec.ModeActive {
+			return e
+		}
+	}
+	return explainAmong(st, obs, now, o, address)
+}
+
+// explainAmong is Explain for all that it is given.
+func explainAmong(st state.State, obs *observed.Fleet, now time.Time, o plan.Options, address spec.Address) *Explanation {
 	given := input.New(st, obs, now, o).Explaining(address)
 	have, recorded := st.Instances.Get(string(address))
 	shelved, isShelved := st.Shelved.Get(string(address))

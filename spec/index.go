@@ -20,19 +20,19 @@ type Index struct {
 // NewIndex indexes s, which must not change afterwards.
 func NewIndex(s *Spec) *Index {
 	x := &Index{
-		Zones:          byAddress(s.Zones),
-		Hosts:          byAddress(s.Hosts),
-		Pools:          byAddress(s.Pools),
-		Buckets:        byAddress(s.Buckets),
-		BackupKeys:     byAddress(s.BackupKeys),
-		Flavors:        byAddress(s.Flavors),
-		Images:         byAddress(s.Images),
-		Networks:       byAddress(s.Networks),
-		Groups:         byAddress(s.Groups),
-		Keypairs:       byAddress(s.Keypairs),
-		SecurityGroups: byAddress(s.SecurityGroups),
-		Volumes:        byAddress(s.Volumes),
-		Instances:      byAddress(s.Instances),
+		Zones:          ByAddress(s.Zones),
+		Hosts:          ByAddress(s.Hosts),
+		Pools:          ByAddress(s.Pools),
+		Buckets:        ByAddress(s.Buckets),
+		BackupKeys:     ByAddress(s.BackupKeys),
+		Flavors:        ByAddress(s.Flavors),
+		Images:         ByAddress(s.Images),
+		Networks:       ByAddress(s.Networks),
+		Groups:         ByAddress(s.Groups),
+		Keypairs:       ByAddress(s.Keypairs),
+		SecurityGroups: ByAddress(s.SecurityGroups),
+		Volumes:        ByAddress(s.Volumes),
+		Instances:      ByAddress(s.Instances),
 	}
 	for i := range s.Snapshots {
 		image := s.Snapshots[i].Image()
@@ -41,7 +41,8 @@ func NewIndex(s *Spec) *Index {
 	return x
 }
 
-func byAddress[T any, B Block[T]](blocks []T) map[Address]*T {
+// ByAddress indexes blocks of one kind.
+func ByAddress[T any, B Block[T]](blocks []T) map[Address]*T {
 	m := make(map[Address]*T, len(blocks))
 	for i := range blocks {
 		m[B(&blocks[i]).Head().Address] = &blocks[i]

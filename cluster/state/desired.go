@@ -22,6 +22,9 @@ type Desired struct {
 	interruptions map[spec.Address]int       // interruptions allowed at once, by block or group
 	scopes        updateScopes
 	members       map[spec.Address][]spec.Address // by server group, in spec order
+	// namedBy lists the instances that name another in same_host or different_host, and those that are in a security
+	// group which a rule names.
+	namedBy map[spec.Address][]spec.Address
 }
 
 // Proposal describes the new spec of one stack.
@@ -39,7 +42,7 @@ type Proposal struct {
 
 // NewDesired indexes s, which must not change afterwards.
 func NewDesired(s *spec.Spec) *Desired {
-	d := &Desired{Spec: s, Index: spec.NewIndex(s), policies: hostPolicies(s),
+	d := &Desired{Spec: s, Index: spec.NewIndex(s), policies: hostPolicies(s), namedBy: findNamers(s),
 		interruptions: map[spec.Address]int{}, members: map[spec.Address][]spec.Address{}}
 	for i := range s.Groups {
 		if g := &s.Groups[i]; g.Update != nil {

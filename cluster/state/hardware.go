@@ -20,6 +20,7 @@ type Holding struct {
 
 // HoldingsOn returns what is held on a host, also by running operations and for reverts.
 func (st State) HoldingsOn(host spec.Address) (all []Holding) {
+	st = st.Unabridged()
 	for _, a := range st.Residents(host) {
 		in, ok := st.Instances.Get(string(a))
 		if !ok {

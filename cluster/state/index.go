@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
@@ -17,7 +18,7 @@ type lookupTables struct {
 	poolUsage  Map[int64]    // PoolKey: MiB allocated
 	requests   Map[string]   // (id of a request, tenant): its key in Requests
 	attached   Map[struct{}] // (instance, attached volume)
-	migrated   Map[struct{}] // (instance, id of a finished migration)
+	ended      Map[struct{}] // (subject as people know it, id of a finished operation)
 	checks     Map[struct{}] // (update scope, id of an open operation that is a CheckReady or has WasOn)
 	setbacks   Map[struct{}] // instance with a Setback
 	stops      Map[struct{}] // instance with a RecordedStop
@@ -70,10 +71,12 @@ type indexBatch struct {
 	used      map[spec.Address]Usage
 	residents []string
 	addresses []string // once for each reference
+	ended     []string
 }
 
 func (b *indexBatch) flush(t *transition) {
 	t.index.residents = mapOfKeys(b.residents, func(int) struct{} { return struct{}{} })
+	t.index.ended = mapOfKeys(b.ended, func(int) struct{} { return struct{}{} })
 	t.index.addresses = mapOfKeys(b.addresses, func(times int) int { return times })
 	t.index.poolUsage = t.index.poolUsage.Edit(func(put func(string, int64), _ func(string)) {
 		for key, n := range PoolUsageOf(t.State) {
@@ -132,14 +135,25 @@ func (st State) Running() []*Operation {
 
 // EndedMigrations returns an instance's finished migrations, successful or not, in key order.
 func (st State) EndedMigrations(instance spec.Address) []*Operation {
-	prefix := string(instance) + keySep
 	var ops []*Operation
-	for key := range st.index.migrated.Prefix(prefix) {
-		if op, ok := st.Operations.Get(key[len(prefix):]); ok {
+	for id := range st.endedOn(instance) {
+		if op, ok := st.Operations.Get(id); ok && op.Action == Migrate {
 			ops = append(ops, op)
 		}
 	}
 	return ops
+}
+
+// endedOn yields the IDs of a subject's finished operations, in key order.
+func (st State) endedOn(subject spec.Address) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		prefix := string(subject) + keySep
+		for key := range st.index.ended.Prefix(prefix) {
+			if !yield(key[len(prefix):]) {
+				return
+			}
+		}
+	}
 }
 
 // OpenOperations counts the operations that have not ended.
@@ -184,8 +198,10 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 		t.index.failed += sign
 	}
 	if op.Phase.Final() {
-		if op.Action == Migrate {
-			updateIndex(&t.index.migrated, string(op.Instance)+keySep+op.ID, struct{}{}, sign)
+		if key := string(op.WithGuest().Subject()) + keySep + op.ID; t.batch != nil {
+			t.batch.ended = append(t.batch.ended, key)
+		} else {
+			updateIndex(&t.index.ended, key, struct{}{}, sign)
 		}
 		return
 	}

@@ -223,8 +223,8 @@ func checkInvariants(r *rapid.T, st, before State, refused *Refusal) {
 // indexOf lists the lookup tables.
 func indexOf(st State) []string {
 	all := []string{fmt.Sprint("open ", st.OpenOperations()), fmt.Sprint("failed ", st.index.failed)}
-	for k := range st.index.migrated.All() {
-		all = append(all, "migrated "+k)
+	for k := range st.index.ended.All() {
+		all = append(all, "ended "+k)
 	}
 	for k, v := range st.index.fetched.All() {
 		all = append(all, "fetched "+k+" "+v)

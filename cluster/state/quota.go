@@ -30,6 +30,7 @@ func (u QuotaUsage) add(owner spec.Address, r spec.Resource, n int64) {
 
 // QuotaUsage returns the usage of all stacks, as if the operations in planned were approved too.
 func (st State) QuotaUsage(planned []Operation) QuotaUsage {
+	st = st.Unabridged()
 	u := st.usageUnder("", planned)
 	st.countTrash(u)
 	return u

@@ -96,6 +96,7 @@ type State struct {
 	Desired    *Desired // the revisions in force, decoded and merged; never nil after the first
 
 	index lookupTables // maintained by Apply, rebuilt by Reindex, never stored
+	whole *State       // the record that this is an Excerpt of, if it is one
 }
 
 // Revision is one approved version of a stack's spec: a manifest of content-addressed chunks.

@@ -131,10 +131,11 @@ func rankOfLine(ch *plan.Change) int {
 // summarize fills in the counts of the summary.
 func summarize(given *input.Given, p *plan.Plan) {
 	s := &p.Summary
-	s.Hosts, s.Instances, s.Unplaced = len(given.Spec.Hosts), len(given.Spec.Instances), len(p.Unplaced)
-	s.Existing = given.State.Instances.Len()
+	whole := given.State.Unabridged()
+	s.Hosts, s.Instances, s.Unplaced = len(given.Spec.Hosts), len(whole.Whole().Instances), len(p.Unplaced)
+	s.Existing = whole.Instances.Len()
 	if !given.IsForAllStacks() {
-		s.Instances, s.Existing = countOwn(given)
+		s.Instances, s.Existing = countOwn(whole, given.Options.Tenant)
 	}
 	interrupted := map[spec.Address]bool{} // A guest with several interruptions counts once.
 	for i := range p.Changes {
@@ -170,15 +171,16 @@ func summarize(given *input.Given, p *plan.Plan) {
 	s.Interrupt = len(interrupted)
 }
 
-// countOwn counts the instances of the plan's stack in the spec and in the record.
-func countOwn(given *input.Given) (wanted, existing int) {
-	for i := range given.Spec.Instances {
-		if given.Spec.Instances[i].Address.Tenant() == given.Options.Tenant {
+// countOwn counts the instances of a stack in the spec and in the record.
+func countOwn(st state.State, tenant string) (wanted, existing int) {
+	blocks := st.Whole().Instances
+	for i := range blocks {
+		if blocks[i].Address.Tenant() == tenant {
 			wanted++
 		}
 	}
-	for a := range given.State.Instances.All() {
-		if spec.Address(a).Tenant() == given.Options.Tenant {
+	for a := range st.Instances.All() {
+		if spec.Address(a).Tenant() == tenant {
 			existing++
 		}
 	}

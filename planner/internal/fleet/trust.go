@@ -43,8 +43,12 @@ func IsUnread(st state.State, address spec.Address, seen *observed.Host) bool {
 // or as the machine of another host. One that is unread or blocklisted may run guests that the record has elsewhere.
 func IsReplaced(st state.State, address spec.Address, seen state.Inventory) bool {
 	h, ok := st.Hosts.Get(string(address))
-	return ok && h.IsOtherMachine(seen) && (h.Unread || len(st.Blocklisted(address)) > 0 ||
-		len(st.Residents(address)) > 0 || FindMachine(st, seen) != nil || hasLocalData(st, address))
+	if !ok || !h.IsOtherMachine(seen) {
+		return false
+	}
+	st = st.Unabridged()
+	return h.Unread || len(st.Blocklisted(address)) > 0 || len(st.Residents(address)) > 0 ||
+		FindMachine(st, seen) != nil || hasLocalData(st, address)
 }
 
 // FindMachine returns the recorded host that an inventory is of, or nil. A machine without our claim is nobody's.

@@ -104,8 +104,8 @@ func (g *Given) Describe(a spec.Address) string {
 
 // PassesOver reports whether the plan is about a few instances or volumes, and an address is none of them.
 func (g *Given) PassesOver(a spec.Address) bool {
-	if o := &g.Options; len(o.About) > 0 {
-		return !g.cache.about[a]
+	if len(g.Options.Asks) > 0 {
+		return g.AskFor(a) == nil
 	}
-	return len(g.Options.Asks) > 0 && g.AskFor(a) == nil
+	return len(g.Options.About) > 0 && !g.cache.about[a]
 }
