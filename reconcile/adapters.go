@@ -54,7 +54,7 @@ func (a hostsAdapter) Pools(st state.State, desired *spec.Spec) []spec.Pool {
 type observerAdapter struct{ c *Controller }
 
 func (a observerAdapter) NewRequest(st state.State) observe.Observer {
-	return a.c.newObserveRequest(st, nil)
+	return a.c.newRequestInForce(st)
 }
 
 func (a observerAdapter) ObserveBriefly(ctx context.Context, hosts []spec.Address) (observe.Partial, error) {

@@ -35,37 +35,41 @@ const (
 
 const followUpAge = time.Minute
 
-// observeFor is Observe for a given purpose. If the caller needs only some hosts, the result may have others from an
-// earlier observation, or lack them; see observed.Fleet.Fresh.
+// observeFor is Observe for a given purpose. If it is about some guests and hosts, the result may have other hosts from
+// an earlier observation, or lack them; see observed.Fleet.Fresh.
 func (c *Controller) observeFor(
-	ctx context.Context, why purpose, desired *spec.Spec, needed ...spec.Address,
+	ctx context.Context, why purpose, desired *spec.Spec, about ...spec.Address,
 ) (*observed.Fleet, error) {
 	defer c.hosts.Hold()()
 	record := c.rec.State()
-	folders := c.checkBackupFolders(ctx, record, desired, needed...)
-	needsTopology, cpus := observe.NeedsTopology(record, desired), observe.RecordedCPUs(record, desired)
-	reliances := observe.ReliancesOf(record, desired)
-	if desired.TenantName() != "" {
-		c.simulateNetworks(desired)
-		desired = nil
+	hostStack := ifOfTenant(desired, "")
+	st := record.HostsAs(hostStack)
+	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
+	all := c.hostsToObserve(st, hostStack)
+	needed := record.HostsAmong(about)
+	isNarrow := len(needed) > 0 && !renamed
+	var watched *observed.Fleet
+	relevant := record
+	if isNarrow {
+		if watched = c.findWatched(all); watched != nil && desired == nil && record.Desired != nil {
+			relevant = record.Excerpt(about)
+		}
 	}
-	st := record.HostsAs(desired)
-	request := c.newObserveRequest(st, desired)
-	request.Hosts, request.Topology = c.hostsToObserve(st, desired), needsTopology
-	request.Reliances = reliances
+	folders := c.checkBackupFolders(ctx, relevant, desired, needed...)
+	c.simulateNetworks(desired)
+	request := c.newObserveRequest(st, hostStack)
+	request.Hosts, request.CPUs = all, observe.RecordedCPUs(relevant, desired)
+	request.Topology = observe.NeedsTopology(relevant, desired) || watched != nil && hasTopology(record, needed)
+	request.Reliances = observe.ReliancesOf(relevant, desired)
 	if why == forFollowUp {
 		request.FactsAge = followUpAge
 	}
 	request.Impatient, request.Patient = why == forGlance, why == forRetry
-	request.Disks, request.CPUs = observe.RecordedDisks(st), cpus
-	request.Copies = observe.RecordedCopies(st)
-	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
-	all := request.Hosts
-	var watched *observed.Fleet
-	if len(needed) > 0 && !renamed {
-		watched = c.narrowRequest(&request, needed)
+	request.Disks, request.Copies = observe.RecordedDisks(st), observe.RecordedCopies(st)
+	if isNarrow {
+		c.narrowRequest(&request, record, watched, about)
 	}
-	seen, err := request.Observe(connections.WithProposedLogins(ctx, desired), time.Now().UTC())
+	seen, err := request.Observe(connections.WithProposedLogins(ctx, hostStack), time.Now().UTC())
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +97,12 @@ func (c *Controller) observeFor(
 
 // Glance is Observe for a status, which doesn't wait for a host that has just fallen silent. That host may only be
 // slow, so nothing may be decided from the result. Only a controller that watches the hosts finds that out later, so
-// any other waits as for a plan. If hosts are named, the status needs only those.
-func (c *Controller) Glance(ctx context.Context, desired *spec.Spec, hosts ...spec.Address) (*observed.Fleet, error) {
+// any other waits as for a plan. If guests or hosts are named, the status needs only those.
+func (c *Controller) Glance(ctx context.Context, desired *spec.Spec, about ...spec.Address) (*observed.Fleet, error) {
 	if _, watches := c.DriftStatus(); !watches {
-		return c.observeFor(ctx, forPlan, desired, hosts...)
+		return c.observeFor(ctx, forPlan, desired, about...)
 	}
-	return c.observeFor(ctx, forGlance, desired, hosts...)
+	return c.observeFor(ctx, forGlance, desired, about...)
 }
 
 // noteAnswers notes which hosts have answered. One without our claim may have been reinstalled, and so have lost the
@@ -121,7 +125,7 @@ func (c *Controller) noteAnswers(seen *observed.Fleet) {
 // observeBriefly observes some hosts without their pools and CPUs. It skips unknown addresses.
 func (c *Controller) observeBriefly(ctx context.Context, addresses []spec.Address) (observe.Partial, error) {
 	defer c.hosts.Hold()()
-	request := c.newObserveRequest(c.rec.State(), nil)
+	request := c.newRequestInForce(c.rec.State())
 	request.Brief = true
 	for _, a := range addresses {
 		if h, err := c.hosts.FindBlock(a); err == nil {
@@ -132,7 +136,14 @@ func (c *Controller) observeBriefly(ctx context.Context, addresses []spec.Addres
 	return observe.Partial{Observed: seen, Brief: true}, err
 }
 
-// newObserveRequest returns a request for an observation. The caller adds the hosts.
+// newRequestInForce returns a request for an observation under the applied spec. The caller adds the hosts.
+func (c *Controller) newRequestInForce(st state.State) observe.Observer {
+	request := c.newObserveRequest(st, nil)
+	request.Topology, request.Reliances = observe.NeedsTopology(st, nil), observe.ReliancesOf(st, nil)
+	return request
+}
+
+// newObserveRequest returns a request for an observation. The caller adds the hosts, and what their guests need.
 func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) observe.Observer {
 	c.simulateNetworks(desired)
 	return observe.Observer{
@@ -147,8 +158,7 @@ func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) obser
 		},
 		Parallel: c.opts.ParallelHosts, Last: c.LastObservation(), ModeOf: st.ModeOf,
 		Ceph: &c.cephMeter, MeasureCeph: c.measureCephPool, Specs: []*spec.Spec{st.Whole(), desired},
-		Judge: c.hosts.Guard.Survey(st, cmp.Or(desired, st.Whole())), Topology: observe.NeedsTopology(st, nil),
-		Reliances: observe.ReliancesOf(st, nil),
+		Judge: c.hosts.Guard.Survey(st, cmp.Or(desired, st.Whole())),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -22,16 +23,34 @@ import (
 // lateMemory is how long a host that was left out isn't asked again, unless a command needs it.
 const lateMemory = time.Minute
 
-// narrowRequest makes a request wait only for the needed hosts. It returns the last observation if the others are to be
-// taken from that.
-func (c *Controller) narrowRequest(request *observe.Observer, needed []spec.Address) (watched *observed.Fleet) {
-	request.Needed = needed
-	if status, _ := c.DriftStatus(); status.HasPlan && request.Last != nil &&
-		!slices.ContainsFunc(request.Hosts, func(h *spec.Host) bool { return request.Last.Hosts[h.Address] == nil }) {
-		watched = request.Last
-		needed = slices.Concat(needed, formerHosts(c.rec.State(), watched, needed))
-		request.Needed = needed
+// maxSpotChecks is the number of guests whose files take about as many calls as the listing of a pool.
+const maxSpotChecks = 64
+
+// findWatched returns the last observation if the drift controller keeps it up to date, and it has all the hosts.
+func (c *Controller) findWatched(hosts []*spec.Host) *observed.Fleet {
+	last := c.LastObservation()
+	if status, _ := c.DriftStatus(); !status.HasPlan || last == nil ||
+		slices.ContainsFunc(hosts, func(h *spec.Host) bool { return last.Hosts[h.Address] == nil }) {
+		return nil
 	}
+	return last
+}
+
+// narrowRequest makes a request wait only for the hosts that it is about. The others are to be taken from watched,
+// unless that is nil.
+func (c *Controller) narrowRequest(
+	request *observe.Observer, st state.State, watched *observed.Fleet, about []spec.Address,
+) {
+	needed := st.HostsAmong(about)
+	if watched != nil {
+		needed = append(needed, formerHosts(st, watched, needed)...)
+		for i := 0; i < len(about) && len(about) <= maxSpotChecks; i++ {
+			if in, ok := st.Instances.Get(string(about[i])); ok {
+				request.Guests = append(request.Guests, in)
+			}
+		}
+	}
+	request.Needed = needed
 	request.Hosts = slices.DeleteFunc(slices.Clone(request.Hosts), func(h *spec.Host) bool {
 		if slices.Contains(needed, h.Address) {
 			return false
@@ -39,25 +58,33 @@ func (c *Controller) narrowRequest(request *observe.Observer, needed []spec.Addr
 		at, wasLate := c.late.Load(h.Address)
 		return watched != nil || wasLate && time.Since(at.(time.Time)) < lateMemory
 	})
-	return watched
 }
 
-// formerHosts returns the other hosts on which the guests of some hosts were last seen. Just after a migration, its
-// guest would otherwise seem to run twice.
+// hasTopology reports whether the record has the topology of one of the hosts, which an observation must not drop.
+func hasTopology(st state.State, hosts []spec.Address) bool {
+	return slices.ContainsFunc(hosts, func(a spec.Address) bool {
+		h, ok := st.Hosts.Get(string(a))
+		return ok && h.Inventory.Topology != nil
+	})
+}
+
+// formerHosts returns the hosts from which the guests of some hosts have migrated, and where they were last seen. Just
+// after a migration, its guest would otherwise seem to run twice.
 func formerHosts(st state.State, last *observed.Fleet, hosts []spec.Address) (former []spec.Address) {
-	uuids := map[string]bool{}
 	for _, host := range hosts {
 		for _, a := range st.Residents(host) {
-			if in, ok := st.Instances.Get(string(a)); ok {
-				uuids[in.UUID] = true
+			in, ok := st.Instances.Get(string(a))
+			moves := st.EndedMigrations(a)
+			if op := st.Busy(a); op != nil {
+				moves = append(moves, op)
 			}
-		}
-	}
-	for address, h := range last.Hosts {
-		for i := range h.Domains {
-			if uuids[h.Domains[i].UUID] {
-				former = append(former, address)
-				break
+			for _, op := range moves {
+				for _, end := range append([]spec.Address{op.From, op.To}, op.Tried...) {
+					if h := last.Hosts[end]; ok && h != nil &&
+						slices.ContainsFunc(h.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID }) {
+						former = append(former, end)
+					}
+				}
 			}
 		}
 	}
@@ -76,9 +103,9 @@ func (c *Controller) completeObservation(seen, watched *observed.Fleet, asked []
 		}
 	}
 	if watched != nil {
-		folders := seen.BackupFolders
+		folders, listed := seen.BackupFolders, seen.Listed // An earlier listing lacks the disks that were made since.
 		seen = observe.Merge(watched, observe.Partial{Observed: seen})
-		seen.BackupFolders = folders
+		seen.BackupFolders, seen.Listed = folders, listed
 	}
 	seen.Fresh = fresh
 	return seen
@@ -150,11 +177,10 @@ const maxNearGuests = 20
 func (c *Controller) isNearEnough(
 	ctx context.Context, guests []*state.Instance, opts *plan.Options, p *plan.Plan, seen *observed.Fleet,
 ) bool {
-	isFinal := !slices.ContainsFunc(p.Errors, func(m plan.Message) bool { return m.Code != plan.CodeOtherState })
 	onlyPower := !slices.ContainsFunc(p.Operations, func(op state.Operation) bool {
 		return !slices.Contains([]state.Action{state.Stop, state.StartUp, state.Resume, state.CheckReady}, op.Action)
 	})
-	if !isFinal || len(p.Unplaced) > 0 || len(opts.Asks) == 0 && !onlyPower {
+	if planner.IsRefusal(p) || len(opts.Asks) == 0 && !onlyPower {
 		return false
 	}
 	st := c.rec.State()
@@ -184,7 +210,8 @@ func (c *Controller) isNearEnough(
 const canvassTimeout = 3 * time.Second
 
 // isNowhereElse asks the hosts that were not read whether they have one of the domains. A guest that is off on its
-// host may have been moved by hand, and must not start a second time.
+// host may have been moved by hand, and must not start a second time. A host that the plan knows to be unreachable
+// may stay silent, because a whole observation would show no more.
 func (c *Controller) isNowhereElse(ctx context.Context, uuids []string, seen *observed.Fleet) bool {
 	defer c.hosts.Hold()()
 	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
@@ -197,7 +224,7 @@ func (c *Controller) isNowhereElse(ctx context.Context, uuids []string, seen *ob
 		switch {
 		case slices.Contains(seen.Fresh, block.Address):
 		case last != nil && !last.Reachable && st.ModeOf(block) == spec.ModeFenced:
-		case last == nil, !last.Reachable:
+		case last == nil:
 			inDoubt.Store(true)
 			cancel()
 		default:
@@ -210,7 +237,7 @@ func (c *Controller) isNowhereElse(ctx context.Context, uuids []string, seen *ob
 						err = hypervisor.ErrExists
 					}
 				}
-				if err != nil {
+				if errors.Is(err, hypervisor.ErrExists) || (err == nil) != last.Reachable || last.IsSlow() {
 					inDoubt.Store(true)
 					cancel()
 				}

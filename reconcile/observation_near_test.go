@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -142,4 +143,45 @@ func TestPlansForSomeGuestsLeaveOthersToTheServer(t *testing.T) {
 			time.Sleep(time.Hour)
 		})
 	}
+}
+
+// A listing would cost as much as all the files of the pool.
+func TestSharedPoolIsListedOnlyIfAGuestLacksSomething(t *testing.T) {
+	for lost, pattern := range map[string]string{"nothing": "", "disk": "*-root-*", "image": "np-image-*.qcow2"} {
+		withWatchedFleet(t, 3, true, func(f *fleet) {
+			in, host := f.vm(0)
+			root := in.Disks[0]
+			if pattern != "" {
+				f.must(f.world.DeleteFiles(fmt.Sprint("kvm", host), path.Join(path.Dir(root.Path), pattern)))
+			}
+			defer f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "ListVolumes", After: time.Second})()
+			seen, err := f.c.Glance(f.t.Context(), nil, in.Address)
+			f.must(err)
+			gone, listings := seen.GoneFiles(seen.Hosts[in.Host], in), f.world.TriggeredFaults()[sim.Delay]
+			if (len(gone) > 0) != (pattern != "") || (listings > 0) != (pattern != "") {
+				t.Errorf("%s was lost: %d listings, and %v is gone", lost, listings, gone)
+			}
+			p := f.planAsk(plan.Ask{Action: plan.AskReboot, Instance: in.Address, Hard: true})
+			if reboots := len(p.Operations) > 0 && len(p.Errors) == 0; reboots == (lost == "disk") {
+				t.Errorf("%s was lost: %d operations, and the errors %v", lost, len(p.Operations), p.Errors)
+			}
+		})
+	}
+}
+
+func TestStartDoesNotWaitForAHostThatIsKnownToHang(t *testing.T) {
+	withWatchedFleet(t, 3, true, func(f *fleet) {
+		in, host := f.vm(0)
+		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: in.Address, Record: true}}}))
+		other := fmt.Sprint("kvm", host%3+1)
+		f.world.SetCondition(other, sim.Hung)
+		defer f.world.SetCondition(other, sim.Up)
+		time.Sleep(2 * time.Hour)
+		began := time.Now()
+		p, seen, err := f.c.Plan(f.t.Context(), nil,
+			plan.Options{Asks: []plan.Ask{{Action: plan.AskStart, Instance: in.Address}}})
+		if f.must(err); len(p.Operations) != 1 || len(seen.Fresh) != 1 || time.Since(began) > 3*time.Second {
+			t.Errorf("%d operations after %s, and these hosts were read: %v", len(p.Operations), time.Since(began), seen.Fresh)
+		}
+	})
 }

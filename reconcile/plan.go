@@ -35,17 +35,17 @@ func (c *Controller) computePlan(
 ) (*plan.Plan, *observed.Fleet, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
 	guests := findNearGuests(c.rec.State(), desired, opts)
-	var needed []spec.Address
+	var about []spec.Address
 	for _, in := range guests {
-		needed = append(needed, in.Host)
+		about = append(about, in.Address)
 	}
-	for tries := 0; len(needed) > 0 && tries < 2; tries++ { // The second try reads the destination of a move too.
-		p, seen, proposed, err := c.observeAndPlan(ctx, why, desired, opts, needed)
+	for tries := 0; len(about) > 0 && tries < 2; tries++ { // The second try reads the destination of a move too.
+		p, seen, proposed, err := c.observeAndPlan(ctx, why, desired, opts, about)
 		if err != nil || seen.Fresh == nil {
 			return p, seen, proposed, err
 		}
 		if unread := unreadHosts(p, seen); len(unread) > 0 {
-			needed = append(needed, unread...)
+			about = append(about, unread...)
 		} else if c.isNearEnough(ctx, guests, &opts, p, seen) {
 			return p, seen, proposed, nil
 		} else {
@@ -55,10 +55,13 @@ func (c *Controller) computePlan(
 	return c.observeAndPlan(ctx, why, desired, opts, nil)
 }
 
-// observeAndPlan is one try of computePlan, which needs some hosts, or all if it names none.
+// observeAndPlan is one try of computePlan, which is about some guests and hosts, or all if it names none.
 func (c *Controller) observeAndPlan(
-	ctx context.Context, why purpose, desired *spec.Spec, opts plan.Options, needed []spec.Address,
+	ctx context.Context, why purpose, desired *spec.Spec, opts plan.Options, about []spec.Address,
 ) (*plan.Plan, *observed.Fleet, state.State, error) {
+	if len(opts.Asks) > 0 {
+		opts.About = about
+	}
 	trusted := ifOfTenant(desired, opts.Tenant)
 	opts = c.withServers(ctx, c.withIgnoredDrift(opts))
 	opts, err := c.withLoads(ctx, opts)
@@ -66,7 +69,7 @@ func (c *Controller) observeAndPlan(
 		return nil, nil, state.State{}, err
 	}
 	opts.Rehashed = c.rehashedForPlan(trusted)
-	observation := c.startObserving(ctx, why, trusted, needed)
+	observation := c.startObserving(ctx, why, trusted, about)
 	sizes := c.startSizeLookups(ctx, trusted, opts)
 	propose := c.proposeAhead(desired, opts)
 	seen, err := observation()
@@ -146,7 +149,7 @@ func (c *Controller) planWithVerdicts(
 // startObserving is Observe in the background. The result waits for it, and passes a panic on to the
 // caller, where it ends one request and not the server.
 func (c *Controller) startObserving(
-	ctx context.Context, why purpose, desired *spec.Spec, needed []spec.Address,
+	ctx context.Context, why purpose, desired *spec.Spec, about []spec.Address,
 ) func() (*observed.Fleet, error) {
 	var (
 		observing sync.WaitGroup
@@ -160,7 +163,7 @@ func (c *Controller) startObserving(
 				panicked = fmt.Sprintf("%v\n%s", v, debug.Stack())
 			}
 		}()
-		seen, err = c.observeFor(ctx, why, desired, needed...)
+		seen, err = c.observeFor(ctx, why, desired, about...)
 	})
 	return func() (*observed.Fleet, error) {
 		if observing.Wait(); panicked != nil {
@@ -217,11 +220,7 @@ func (c *Controller) Explain(
 	ctx context.Context, desired *spec.Spec, address spec.Address,
 ) (*planner.Explanation, error) {
 	desired = ifOfTenant(desired, address.Tenant())
-	var home []spec.Address
-	if in, ok := c.rec.State().Instances.Get(string(address)); ok {
-		home = append(home, in.Host)
-	}
-	seen, err := c.observeFor(ctx, forPlan, desired, home...)
+	seen, err := c.observeFor(ctx, forPlan, desired, address)
 	if err != nil {
 		return nil, err
 	}

@@ -76,6 +76,8 @@ type Observer struct {
 	// Needed, if set, lists the hosts that the caller needs. Another host is left out of the observation if it hasn't
 	// been read spareWait after them.
 	Needed []spec.Address
+	// Guests, if set, are all that the caller needs of shared pools, which are then listed only if a spotCheck fails.
+	Guests []*state.Instance
 
 	Parallel int // 0: DefaultParallel
 	// Background is set if nobody waits for the result. A slow host then gets its full time again.

@@ -61,6 +61,7 @@ type observedPool struct {
 	unlistable     bool                 // it has too many files
 	borrowed       *state.PoolInventory // another host's figures, if this one has only confirmed the pool
 	witness        string               // the path of the file by which it has confirmed the pool
+	isSpotChecked  bool                 // it needs no listing, and recordedFiles has only some of its files
 	idle           *observed.IdlePool   // nil if the pool is active or doesn't exist yet
 	doubt          string               // why its storage may be missing or is unusable; empty if all is well
 }
@@ -120,7 +121,11 @@ func (ob Observer) readPool(ctx context.Context, v *visit, p *spec.Pool, advice 
 		return ob.readNetworkedPool(ctx, v, p)
 	}
 	address := v.block.Address
-	seen := observedPool{pool: p, recordedFiles: ob.Disks(address, *p)}
+	seen := observedPool{pool: p}
+	if isWell, err := ob.spotCheck(ctx, v, &seen); isWell || err != nil {
+		return seen, err
+	}
+	seen.recordedFiles = ob.Disks(address, *p)
 	seen.replicaFiles = allocatedReplicaFiles(ob.Adoptions.record, address, *p)
 	if ob.Copies != nil {
 		seen.recordedCopies = ob.Copies(address, *p)

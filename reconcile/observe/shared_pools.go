@@ -82,6 +82,14 @@ func (ob Observer) listShared(ctx context.Context, pool *spec.Pool, visits []*vi
 		ob.measureNetworkedPool(ctx, pool, all, o)
 		return
 	}
+	if !slices.ContainsFunc(all, func(s sharedView) bool { return !s.isSpotChecked }) {
+		return
+	}
+	for _, s := range all { // Any of them may become the lister.
+		if s.isSpotChecked {
+			s.recordedFiles, s.recordedCopies = ob.Disks(s.block.Address, *pool), ob.Copies(s.block.Address, *pool)
+		}
+	}
 	sizes, failures := ob.sharedSizes(visits), 0
 	for _, lister := range slices.Concat(scanned, confirmed) {
 		ob.measure(ctx, lister.visit, func(ctx context.Context) error { return lister.list(ctx, sizes) })

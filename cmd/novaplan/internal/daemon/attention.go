@@ -64,10 +64,10 @@ func (s *server) refreshOutlook(context.Context) error {
 
 // Glance implements api.Glancer.
 func (b *apiBackend) Glance(
-	ctx context.Context, desired *spec.Spec, hosts ...spec.Address,
+	ctx context.Context, desired *spec.Spec, about ...spec.Address,
 ) (seen *observed.Fleet, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
-		seen, err = c.Glance(ctx, desired, hosts...)
+		seen, err = c.Glance(ctx, desired, about...)
 		return err
 	})
 	return seen, err
