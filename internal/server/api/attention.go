@@ -53,15 +53,15 @@ func (h *Handler) refreshGaps(ctx context.Context, in *attention.Input, about []
 }
 
 // Glancer is an optional interface of a Planner. Glance is Observe without the wait for a host that has just fallen
-// silent, nor for others than the named ones.
+// silent, nor for others than those that the named guests and hosts need.
 type Glancer interface {
-	Glance(ctx context.Context, desired *spec.Spec, hosts ...spec.Address) (*observed.Fleet, error)
+	Glance(ctx context.Context, desired *spec.Spec, about ...spec.Address) (*observed.Fleet, error)
 }
 
-// glance observes the hosts for a status, which needs some hosts, or all if it names none.
-func (h *Handler) glance(ctx context.Context, desired *spec.Spec, hosts []spec.Address) (*observed.Fleet, error) {
+// glance observes the hosts for a status, which is about some guests and hosts, or all if it names none.
+func (h *Handler) glance(ctx context.Context, desired *spec.Spec, about []spec.Address) (*observed.Fleet, error) {
 	if g, ok := h.Planner.(Glancer); ok {
-		return g.Glance(ctx, desired, hosts...)
+		return g.Glance(ctx, desired, about...)
 	}
 	return h.Planner.Observe(ctx, desired)
 }

@@ -52,7 +52,6 @@ func (h *Handler) switchHost(
 	if err != nil {
 		return nil, err
 	}
-	seen, _ := h.lastObserved()
-	host, _ := status.Host(h.Planner.State(), seen, address, status.Options{})
+	host, _ := status.Host(h.Planner.State(), h.lastObserved(), address, status.Options{})
 	return respond(host)
 }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"iter"
 	"maps"
 	"net/url"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/inventory"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
+	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -43,7 +43,7 @@ const maxFocusWords = 64
 
 // findFocus returns the guests and hosts that words may stand for, in a spec or in the record. It returns nil if a word
 // fits none, because the caller then wants to suggest another.
-func findFocus(sc scope.Scope, st state.State, desired *spec.Spec, words []string) *focus {
+func (h *Handler) findFocus(sc scope.Scope, st state.State, desired *spec.Spec, words []string) *focus {
 	if len(words) == 0 || len(words) > maxFocusWords {
 		return nil
 	}
@@ -53,28 +53,34 @@ func findFocus(sc scope.Scope, st state.State, desired *spec.Spec, words []strin
 			f.has[a], f.hosts = true, append(f.hosts, a)
 		}
 	}
-	patterns := make([]inventory.Word, len(words))
-	for i, word := range words {
-		patterns[i] = inventory.NewWord(word)
+	var index *nameIndex
+	var wanted map[spec.Address]*spec.Instance
+	if st.Desired != nil && st.Desired.Spec == desired {
+		index, wanted = h.names.get(st), st.Desired.Index.Instances
+	} else {
+		wanted = spec.ByAddress(desired.Instances)
+		index = newNameIndex(st, wanted)
 	}
-	for a, guest := range knownGuests(st, desired) {
-		if sc.Selected && !sc.Owns(a) {
-			continue
-		}
-		f.omitted++
-		for i := range patterns {
-			if patterns[i].MayMean(a, guest) {
-				fitted[words[i]], f.has[a] = true, true
-				addHost(guest.Host)
+	for _, word := range words {
+		pattern := inventory.NewWord(word)
+		for _, a := range slices.Concat(index.search(pattern.Head), st.Residents(spec.Address(word))) {
+			if names := namesOf(st, wanted, a); (!sc.Selected || sc.Owns(a)) && pattern.MayMean(a, names) {
+				fitted[word], f.has[a] = true, true
+				addHost(names.Host)
 			}
+		}
+	}
+	for tenant, n := range index.counts {
+		if !sc.Selected || sc.Includes(tenant) {
+			f.omitted += n
 		}
 	}
 	f.omitted -= len(f.has) - len(f.hosts)
 	for i := range desired.Hosts {
 		for _, word := range words {
-			if h := &desired.Hosts[i]; !sc.Confined && (word == h.Name || word == string(h.Address)) {
+			if host := &desired.Hosts[i]; !sc.Confined && (word == host.Name || word == string(host.Address)) {
 				fitted[word] = true
-				addHost(h.Address)
+				addHost(host.Address)
 			}
 		}
 	}
@@ -84,51 +90,6 @@ func findFocus(sc scope.Scope, st state.State, desired *spec.Spec, words []strin
 	return f
 }
 
-// knownGuests yields each guest of a spec or of the record once.
-func knownGuests(st state.State, desired *spec.Spec) iter.Seq2[spec.Address, inventory.Names] {
-	return func(yield func(spec.Address, inventory.Names) bool) {
-		wanted := st.Desired
-		if wanted == nil || wanted.Spec != desired {
-			wanted = &state.Desired{Index: spec.NewIndex(desired)}
-		}
-		namesOf := func(a spec.Address, in *state.Instance) (names inventory.Names) {
-			if want := wanted.Index.Instances[a]; want != nil {
-				names.Wanted, names.InForce = want.Name, want.Name
-			}
-			if st.Desired != nil && st.Desired != wanted && st.Desired.Index.Instances[a] != nil {
-				names.InForce = st.Desired.Index.Instances[a].Name
-			}
-			if in != nil {
-				names.Boot, names.Domain, names.Host = in.Name, in.Domain, in.Host
-			}
-			return names
-		}
-		declared := 0
-		for _, in := range st.Instances.All() {
-			names := namesOf(in.Address, in)
-			if names.Wanted != "" {
-				declared++
-			}
-			if !yield(in.Address, names) {
-				return
-			}
-		}
-		for _, s := range st.Shelved.All() {
-			a := s.Instance.Address
-			if _, placed := st.Instances.Get(string(a)); !placed && !yield(a, namesOf(a, &s.Instance)) {
-				return
-			}
-		}
-		for i := 0; declared < len(desired.Instances) && i < len(desired.Instances); i++ {
-			a := desired.Instances[i].Address
-			_, placed := st.Instances.Get(string(a))
-			if _, shelved := st.Shelved.Get(string(a)); !placed && !shelved && !yield(a, namesOf(a, nil)) {
-				return
-			}
-		}
-	}
-}
-
 // only returns status.Options.Only.
 func (f *focus) only() map[spec.Address]bool {
 	if f == nil {
@@ -136,6 +97,12 @@ func (f *focus) only() map[spec.Address]bool {
 	}
 	return f.has
 }
+
+// subjects returns the guests and hosts, in order.
+func (f *focus) subjects() []spec.Address { return slices.Sorted(maps.Keys(f.only())) }
+
+// hasGap reports whether a gap is about one of the guests or hosts, or keeps such a host from being drained.
+func (f *focus) hasGap(g drift.Gap) bool { return f == nil || f.has[g.Address] || f.has[g.Drains] }
 
 // neighbours returns the guests, and the others of their hosts, because a drain is planned for a whole host.
 func (f *focus) neighbours(st state.State) (all []spec.Address) {

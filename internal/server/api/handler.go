@@ -55,6 +55,7 @@ type Handler struct {
 	overview overview.Feeds[scope.Scope]
 	guests   overview.GuestCache
 	looks    loop.Shared[observation]
+	names    nameCache
 	answers  answerMemory
 	applies  status.Applies
 	overlaps overlapTracker

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -174,7 +175,7 @@ func reserveRows(ctx context.Context, rows int) error {
 
 func (h *Handler) getHost(ctx context.Context, st state.State, req *addressInput) (wire.Host, error) {
 	return findOne(ctx, req, st.Instances.Len(), func(address spec.Address) (wire.Host, bool) {
-		seen, _ := h.lastObserved()
+		st, seen, _ := planner.Excerpt(st, h.lastObserved(), []spec.Address{address})
 		host, ok := status.Host(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
 		return scopeOf(ctx).Host(host), ok
 	})

@@ -54,13 +54,12 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 		if _, leads := h.Leader(); !leads && !c.stale { // Only the leader observes the hosts.
 			return nil, &wire.Error{Code: wire.CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
 		}
-		if f := findFocus(c.scope, st, convert.SpecInForce(st), req.words()); f != nil && req.Since == "" {
+		if f := h.findFocus(c.scope, st, convert.SpecInForce(st), req.words()); f != nil && req.Since == "" {
 			if err := reserveRows(ctx, len(f.has)); err != nil { // A pattern may stand for the whole fleet.
 				return nil, err
 			}
-			seen := cmp.Or(h.LastObservation(), &observed.Fleet{})
-			s := h.buildStatus(c.scope, st, convert.SpecInForce(st), observation{seen: seen, focus: f}, nil)
-			o := overview.FromStatus(s, c.scope.Narrow(st))
+			from := observation{st: st, seen: h.lastObserved(), focus: f}.excerpt()
+			o := overview.FromStatus(h.describeFleet(ctx, from, nil, nil), c.scope.Narrow(from.st))
 			o.Full, o.Now, o.Removed = true, time.Now().UTC(), []string{}
 			return respond(o)
 		}
@@ -81,7 +80,7 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 
 // buildOverview builds a full overview from the record and the last observation.
 func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
-	seen, reported := h.lastObserved()
+	seen, reported := h.lastObserved(), h.lastReported("")
 	st := h.Planner.State() // The record is read later, so that it has every operation that was observed.
 	s := h.buildStatus(sc, st, convert.SpecInForce(st), observation{seen: seen, reported: reported}, nil)
 	hideObservationLag(s, st, time.Now())
@@ -92,15 +91,20 @@ func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
 	return o
 }
 
-// lastObserved returns the last observation of the hosts, which is never nil, and the addresses that guests reported.
-func (h *Handler) lastObserved() (*observed.Fleet, map[string][]planner.GuestAddress) {
-	seen := h.LastObservation()
+// lastObserved returns the last observation of the hosts, which is never nil.
+func (h *Handler) lastObserved() *observed.Fleet {
+	return cmp.Or(h.LastObservation(), &observed.Fleet{})
+}
+
+// lastReported returns the addresses that the guest with a UUID has last reported, or all guests if that is "".
+func (h *Handler) lastReported(uuid string) map[string][]planner.GuestAddress {
 	guests, ok := h.Planner.(Guests)
-	if seen == nil || !ok {
-		return cmp.Or(seen, &observed.Fleet{}), nil
+	if h.LastObservation() == nil || !ok {
+		return nil
 	}
-	return seen, h.guests.Get(func() map[string][]planner.GuestAddress {
-		return guests.GuestAddresses(context.Background(), nil) // It has its own timeout, and serves all callers.
+	return h.guests.Get(uuid, func() map[string][]planner.GuestAddress {
+		isOther := func(in *state.Instance) bool { return uuid != "" && in.UUID != uuid }
+		return guests.GuestAddresses(context.Background(), isOther) // It has its own timeout, and serves all callers.
 	})
 }
 
@@ -140,9 +144,10 @@ func (h *Handler) getInstance(ctx context.Context, st state.State, req *instance
 	}
 	opts := status.Options{Continuous: h.Shared || h.driftStatus() != nil, Backups: backups, Owns: scopeOf(ctx).Owns}
 	opts.Rounds = h.replicaRounds()
-	seen, reported := h.lastObserved()
 	named := &addressInput{Address: req.Address}
 	detail, err := findOne(ctx, named, st.Instances.Len(), func(address spec.Address) (*wire.InstanceDetail, bool) {
+		var seen *observed.Fleet
+		st, seen, _ = planner.Excerpt(st, h.lastObserved(), []spec.Address{address})
 		found := status.Detail(st, seen, address, opts)
 		return found, found != nil
 	})
@@ -150,7 +155,9 @@ func (h *Handler) getInstance(ctx context.Context, st state.State, req *instance
 		return nil, err
 	}
 	s := &wire.Status{Instances: []wire.Instance{detail.Instance}, Backups: detail.Backups}
-	status.AddGuestAddresses(s, reported)
+	if uuid := detail.Instance.UUID; uuid != "" {
+		status.AddGuestAddresses(s, h.lastReported(uuid))
+	}
 	if h.Executor != nil {
 		h.applies.AddActivity(s, st, h.Identity)
 	}

@@ -137,13 +137,19 @@ func (h *Handler) wirePlan(
 }
 
 // sealSecrets seals texts for a client that has a spec but no key. No route unseals a secret.
-func (h *Handler) sealSecrets(_ context.Context, req *in[wire.SealRequest]) (*out[wire.Sealed], error) {
-	if h.Sealer == nil {
+func (h *Handler) sealSecrets(_ context.Context, req *in[wire.SealRequest]) (_ *out[wire.Sealed], err error) {
+	sealer := h.Sealer
+	if sealer == nil {
 		return nil, h.readOnlyError()
+	}
+	if loader, ok := sealer.(KeyLoader); ok && len(req.Body.Texts) > 0 {
+		if sealer, err = loader.WithKey(); err != nil {
+			return nil, err
+		}
 	}
 	sealed := wire.Sealed{Secrets: make([]wire.SealedText, 0, len(req.Body.Texts))}
 	for _, text := range req.Body.Texts {
-		s, err := h.Sealer.Seal(text)
+		s, err := sealer.Seal(text)
 		if err != nil {
 			return nil, err
 		}

@@ -167,6 +167,17 @@ type Sealer interface {
 	Seal(plain string) (spec.Secret, error)
 }
 
+// SealFunc is a function as a Sealer.
+type SealFunc func(plain string) (spec.Secret, error)
+
+// Seal calls f.
+func (f SealFunc) Seal(plain string) (spec.Secret, error) { return f(plain) }
+
+// KeyLoader is an optional interface of a Sealer that reads its key for each text. WithKey reads it once, for many.
+type KeyLoader interface {
+	WithKey() (Sealer, error)
+}
+
 // Planner observes the fleet and computes plans. A nil spec stands for the one in force.
 type Planner interface {
 	// State returns the record.

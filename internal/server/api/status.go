@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/status"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -66,27 +67,23 @@ func (h *Handler) FleetStatus(ctx context.Context, since time.Time) (*wire.Statu
 		from := observation{seen: seen, reported: h.queryGuestAddresses(ctx, hasAssignedAddresses)()}
 		return h.buildStatus(scopeOf(ctx), st, convert.WholeWith(st, nil), from, nil), nil
 	}
-	s, _, err := h.observeFleet(ctx, nil, nil)
+	from, err := h.observeFleet(ctx, nil)
 	if err != nil {
 		return nil, problem.AsError(err)
 	}
-	return s, nil
+	return h.describeFleet(ctx, from, nil, nil), nil
 }
 
 func hasAssignedAddresses(in *state.Instance) bool {
 	return in.Found == nil && !slices.ContainsFunc(in.NICs, func(n state.NIC) bool { return n.IP == "" && n.IPv6 == "" })
 }
 
-// observeFleet observes the hosts and builds the status, without what needs attention. It also returns what the status
-// was built from. A stale request is served from the record alone. For backups, see status.Options, and for about,
-// wire.AboutHeader.
-func (h *Handler) observeFleet(
-	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter, about ...string,
-) (*wire.Status, observation, error) {
+// observeFleet observes the hosts. A stale request is served from the record alone. For about, see wire.AboutHeader.
+func (h *Handler) observeFleet(ctx context.Context, desired *spec.Spec, about ...string) (observation, error) {
 	from := observation{seen: &observed.Fleet{}}
 	var f *focus
 	if st := h.Planner.State(); len(about) > 0 {
-		f = findFocus(scopeOf(ctx), st.HostsAs(desired), convert.WholeWith(st, desired), about)
+		f = h.findFocus(scopeOf(ctx), st.HostsAs(desired), convert.WholeWith(st, desired), about)
 	}
 	var err error
 	look := func() (observation, error) { return h.look(ctx, desired, f) }
@@ -98,10 +95,17 @@ func (h *Handler) observeFleet(
 		from, err = look()
 	}
 	if err != nil {
-		return nil, observation{}, err
+		return observation{}, err
 	}
 	from.st, from.focus = h.Planner.State().HostsAs(desired), f
-	return h.buildStatus(scopeOf(ctx), from.st, convert.WholeWith(from.st, desired), from, backups), from, nil
+	return from, nil
+}
+
+// describeFleet builds the status of an observation, without what needs attention. For backups, see status.Options.
+func (h *Handler) describeFleet(
+	ctx context.Context, from observation, desired *spec.Spec, backups *wire.BackupFilter,
+) *wire.Status {
+	return h.buildStatus(scopeOf(ctx), from.st, convert.WholeWith(from.st, desired), from, backups)
 }
 
 // observation is the record and its hosts at one time.
@@ -112,32 +116,58 @@ type observation struct {
 	focus    *focus
 }
 
+// excerpt returns no more of an observation than its focus needs.
+func (o observation) excerpt() observation {
+	o.st, o.seen, _ = planner.Excerpt(o.st, o.seen, o.focus.subjects())
+	return o
+}
+
 // look observes the hosts that a focus needs, and asks its guests for their addresses.
 func (h *Handler) look(ctx context.Context, desired *spec.Spec, f *focus) (from observation, err error) {
 	var skip func(*state.Instance) bool
-	var hosts []spec.Address
 	if f != nil {
-		skip, hosts = func(in *state.Instance) bool { return !f.has[in.Address] }, f.hosts
+		skip = func(in *state.Instance) bool { return !f.has[in.Address] }
 	}
 	guests := h.queryGuestAddresses(ctx, skip)
-	from.seen, err = h.glance(ctx, desired, hosts)
+	from.seen, err = h.glance(ctx, desired, f.subjects())
 	from.reported = guests()
 	return from, cmp.Or(err, ctx.Err()) // Other callers must not share addresses that were cut short.
 }
 
-// observeStatus is observeFleet with what needs attention, which takes a plan.
+// observeStatus observes the hosts and builds the status with what needs attention, which takes a plan.
 func (h *Handler) observeStatus(
 	ctx context.Context, desired *spec.Spec, backups *wire.BackupFilter, about ...string,
 ) (*wire.Status, error) {
-	s, from, err := h.observeFleet(ctx, desired, backups, about...)
+	from, err := h.observeFleet(ctx, desired, about...)
 	if err != nil {
 		return nil, err
 	}
-	st, in := from.st, h.AttentionInput(from.st, from.seen)
-	in.IsFresh, in.Only = true, from.focus.only()
-	if err := h.refreshGaps(ctx, &in, from.focus.neighbours(st)); err != nil {
+	in, part := h.AttentionInput(from.st, from.seen), from
+	if desired == nil && in.HasPlan && !slices.ContainsFunc(in.Gaps, from.focus.hasGap) {
+		part = from.excerpt()
+	}
+	if part.seen != from.seen {
+		// An excerpt can show that guests are well. What is wrong with one, or with the fleet, may depend on all.
+		ofFleet := slices.DeleteFunc(slices.Clone(in.Gaps), func(g drift.Gap) bool { return g.Address != "" })
+		if in.State, in.Seen = part.st, part.seen; h.refreshGaps(ctx, &in, part.focus.neighbours(part.st)) == nil &&
+			!slices.ContainsFunc(in.Gaps, part.focus.hasGap) {
+			in.Gaps = ofFleet
+			return h.describeWithAttention(ctx, part, in, nil, backups), nil
+		}
+		in.State, in.Seen = from.st, from.seen
+	}
+	if err := h.refreshGaps(ctx, &in, from.focus.neighbours(from.st)); err != nil {
 		return nil, err
 	}
+	return h.describeWithAttention(ctx, from, in, desired, backups), nil
+}
+
+// describeWithAttention is describeFleet with what needs attention.
+func (h *Handler) describeWithAttention(
+	ctx context.Context, from observation, in attention.Input, desired *spec.Spec, backups *wire.BackupFilter,
+) *wire.Status {
+	s, st := h.describeFleet(ctx, from, desired, backups), from.st
+	in.IsFresh, in.Only = true, from.focus.only()
 	if st.Desired == nil && st.Instances.Len() > 0 { // After a takeover, only the caller has a spec.
 		in.State.Desired = state.NewDesired(convert.WholeWith(st, desired))
 	}
@@ -145,16 +175,16 @@ func (h *Handler) observeStatus(
 	if from.focus != nil {
 		inventory.KeepRelated(s)
 	}
-	return s, nil
+	return s
 }
 
 // buildStatus joins the record, a spec and an observation, and adds the status of this controller.
 func (h *Handler) buildStatus(
 	sc scope.Scope, st state.State, desired *spec.Spec, from observation, backups *wire.BackupFilter,
 ) *wire.Status {
-	drift, reported := h.driftStatus(), from.reported
+	keeping, reported := h.driftStatus(), from.reported
 	s := status.Build(st, desired, from.seen, status.Options{
-		Continuous: h.Shared || drift != nil, Narrow: sc.Narrow, Backups: backups, Owns: sc.Owns,
+		Continuous: h.Shared || keeping != nil, Narrow: sc.Narrow, Backups: backups, Owns: sc.Owns,
 		Rounds: h.replicaRounds(), Only: from.focus.only(),
 	})
 	if from.focus != nil {
@@ -168,7 +198,7 @@ func (h *Handler) buildStatus(
 		h.applies.AddActivity(s, sc.Narrow(st), h.Identity)
 		h.addTransfers(s.Pending)
 	}
-	s.Keeping, s.AutoFencing = drift, h.Shared && st.Whole().Fencing.Enabled
+	s.Keeping, s.AutoFencing = keeping, h.Shared && st.Whole().Fencing.Enabled
 	if h.Folder != nil {
 		s.Folder = h.Folder()
 	}
@@ -201,8 +231,11 @@ func (h *Handler) observeWithinBudget(ctx context.Context, about ...string) (*wi
 	if err := h.reservePlan(ctx, nil); err != nil {
 		return nil, err
 	}
-	s, _, err := h.observeFleet(ctx, nil, nil, about...)
-	return s, err
+	from, err := h.observeFleet(ctx, nil, about...)
+	if err != nil {
+		return nil, err
+	}
+	return h.describeFleet(ctx, from.excerpt(), nil, nil), nil
 }
 
 // queryGuestAddresses queries the guests in the background. The returned function waits for the result and may be

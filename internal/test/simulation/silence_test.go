@@ -48,9 +48,11 @@ func (s *simulation) checkSilence(truth sim.Truth, st state.State) {
 		}
 	}
 	status, _ := c.DriftStatus()
-	unshown := s.findUnshown(truth, attention.Input{
+	in := attention.Input{
 		State: st, Now: time.Now(), Seen: c.LastObservation(), Drift: &status, Gaps: status.Gaps, HasPlan: status.HasPlan,
-	})
+	}
+	s.checkExcerpt(in)
+	unshown := s.findUnshown(truth, in)
 	for _, a := range slices.Sorted(maps.Keys(unshown)) {
 		lasted, wasSilent := was.lasted[a]
 		if wasSilent && isTimed {

@@ -142,16 +142,12 @@ func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc L
 	c := newBaseController(rec, b, opts, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
-		Folder: loc.FolderStatus, DriftStatus: c.DriftStatus, Sealer: sealFunc(opts.Seal),
-		Tasks: localTasks{c.Tasks()},
+		Folder: loc.FolderStatus, DriftStatus: c.DriftStatus, Tasks: localTasks{c.Tasks()},
+		// A command may reach the socket with -addr, such as one in a checkout of a followed branch.
+		Sealer: api.SealFunc(opts.Seal),
 	})
 	return c
 }
-
-// sealFunc seals for a command that reaches the socket with -addr, such as one in a checkout of a followed branch.
-type sealFunc func(plain string) (spec.Secret, error)
-
-func (f sealFunc) Seal(plain string) (spec.Secret, error) { return f(plain) }
 
 func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
 	opts.Log, opts.Sizes, opts.Backups = slog.New(slog.DiscardHandler), b.Sizes, b.Backups

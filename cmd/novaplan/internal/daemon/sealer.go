@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/secrets"
 	"github.com/novaplan/novaplan/internal/loop"
+	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/task"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -27,14 +28,20 @@ type sealer struct {
 
 // Seal seals a text.
 func (s *sealer) Seal(plain string) (spec.Secret, error) {
+	once, err := s.WithKey()
+	if err != nil {
+		return spec.Secret{}, err
+	}
+	return once.Seal(plain)
+}
+
+// WithKey implements api.KeyLoader.
+func (s *sealer) WithKey() (api.Sealer, error) {
 	key, err := s.loadKey()
 	if errors.Is(err, seal.ErrNoKey) {
 		err = &wire.Error{Code: wire.CodeNoKey, Message: err.Error()}
 	}
-	if err != nil {
-		return spec.Secret{}, err
-	}
-	return key.Seal(plain), nil
+	return api.SealFunc(func(plain string) (spec.Secret, error) { return key.Seal(plain), nil }), err
 }
 
 // Open returns the text of a sealed secret.

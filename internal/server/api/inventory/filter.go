@@ -112,13 +112,15 @@ type Names struct {
 // Word is a name, a pattern or an address on a command line.
 type Word struct {
 	text string
-	head string // its plain beginning, which all that it stands for must have
+	// Head is its plain beginning. A guest that it stands for has that in its address, in one of its Names, or in such
+	// a name followed by a dot and its tenant.
+	Head string
 }
 
 // NewWord prepares a word for comparisons with the guests of a whole fleet.
 func NewWord(text string) Word {
 	local := string(spec.Address(text).Local())
-	if end := strings.IndexAny(local, `.[*?\`); end >= 0 {
+	if end := strings.IndexAny(local, `[*?\`); end >= 0 {
 		local = local[:end]
 	}
 	return Word{text, local}
@@ -126,11 +128,6 @@ func NewWord(text string) Word {
 
 // MayMean reports whether any command may take the word for a guest: as a pattern, or as one of its spellings.
 func (w Word) MayMean(a spec.Address, n Names) bool {
-	if !strings.Contains(string(a), w.head) && !slices.ContainsFunc(
-		[]string{n.Wanted, n.InForce, n.Boot, n.Domain, string(n.Host)},
-		func(name string) bool { return strings.HasPrefix(name, w.head) }) {
-		return false
-	}
 	in := wire.Instance{Address: string(a), BootName: n.Boot, Domain: n.Domain, Host: string(n.Host)}
 	local := string(spec.Address(w.text).Local())
 	for _, in.Name = range slices.Compact([]string{n.Wanted, n.InForce, n.Boot}) {

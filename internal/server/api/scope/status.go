@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/spec"
-	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Status removes what is outside the scope from a status that was built from Narrow.
@@ -103,7 +102,7 @@ func (s Scope) Host(h wire.Host) wire.Host {
 
 // HostStack returns the name of the host stack if the fleet has tenants or the caller is one, and otherwise "".
 func (s Scope) HostStack(st state.State) string {
-	if !s.Confined && len(st.Tenants()) == 0 && !stack.HasTenants(st.Whole()) {
+	if !s.Confined && len(st.Tenants()) == 0 {
 		return ""
 	}
 	return cmp.Or(st.Whole().Stack, spec.DefaultStack)

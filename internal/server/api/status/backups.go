@@ -15,13 +15,21 @@ import (
 // addBackups adds the backups and snapshots that the options select, and what is known of the next ones.
 func (v *fleetView) addBackups(s *wire.Status, st state.State) {
 	filter := v.opts.Backups
+	isNeeded := func(a spec.Address) bool {
+		volume, _ := st.Volumes.Get(string(a))
+		return !v.opts.omits(a) || volume != nil && !v.opts.omits(volume.Instance)
+	}
 	if !filter.NoSnapshots {
 		for _, one := range st.Snapshots.All() {
-			s.Snapshots = append(s.Snapshots, v.describeSnapshot(one))
+			if isNeeded(cmp.Or(one.Instance, one.Volume)) {
+				s.Snapshots = append(s.Snapshots, v.describeSnapshot(one))
+			}
 		}
 	}
 	if !filter.None {
-		chosen := findBackups(st, func(b *state.Backup) bool { return v.opts.owns(b.Instance) })
+		chosen := findBackups(st, func(b *state.Backup) bool { // A word may stand for a former guest too.
+			return v.opts.owns(b.Instance) && (len(filter.Of) > 0 || isNeeded(b.Instance))
+		})
 		s.Backups = describeBackups(st, keepSubjects(chosen, filter.Of))
 	}
 	s.NextBackups = describeNextBackups(v.st, time.Now())

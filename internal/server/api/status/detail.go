@@ -1,6 +1,8 @@
 package status
 
 import (
+	"sort"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
@@ -46,8 +48,10 @@ func Detail(st state.State, seen *observed.Fleet, address spec.Address, opts Opt
 	if host := v.desired.Index.Hosts[spec.Address(out.Host)]; host != nil {
 		out.Zone = v.zones[host.Zone]
 	}
-	for block := address.Block(); v.desired.Index.Instances[block.Index(out.Count)] != nil; {
-		out.Count++
+	if all, block := st.Unabridged().Desired, address.Block(); all != nil {
+		out.Count = sort.Search(len(all.Spec.Instances), func(i int) bool {
+			return all.Index.Instances[block.Index(i)] == nil
+		})
 	}
 	if st.OwnedByAPI(address.Tenant()) {
 		out.Owner = wire.OwnerAPI

@@ -40,11 +40,12 @@ func (v *fleetView) describeReplica(want *spec.Instance, have *state.Instance) *
 
 // replicaMiB returns the room that the replicas on a host take.
 func (v *fleetView) replicaMiB(host spec.Address) (mib int64) {
-	for _, r := range v.st.Replicas.All() {
+	st := v.st.Unabridged()
+	for _, r := range st.Replicas.All() {
 		if r.Host != host {
 			continue
 		}
-		if in, ok := v.st.Instances.Get(string(r.Instance)); ok {
+		if in, ok := st.Instances.Get(string(r.Instance)); ok {
 			for _, room := range in.ReplicaRoom() {
 				mib += room.MiB
 			}
