@@ -15,6 +15,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
+	"sync"
 	"syscall"
 	"time"
 
@@ -50,7 +51,7 @@ func realMain() int {
 		version = buildVersion(version, debug.ReadBuildInfo)
 	}
 	return run(context.Background(), os.Args[1:],
-		&cli.Context{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()})
+		&cli.Context{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ(), Read: &sync.Map{}})
 }
 
 // run executes one command line and returns the exit code. It recovers from panics.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,23 +177,30 @@ func (x *sshCommand) usualUser(ctx context.Context, session *connect.Session, g 
 	if g.Adopted {
 		return ""
 	}
-	want, address := &spec.Instance{}, spec.Address(g.Image)
-	if specdir.HasSpec(".") {
-		_, files, _ := x.source.EvaluateInChild(ctx, x.c, ".") // Files with mistakes only have no user to offer.
-		for i := 0; files != nil && i < len(files.Instances); i++ {
-			if in := &files.Instances[i]; in.Address.In(files.TenantName()) == spec.Address(g.Address) {
-				want, address = in, cmp.Or(address, files.SystemImage(in))
-			}
-		}
-	}
-	if want.State == spec.Rescued {
-		address = cmp.Or(want.RescueImage, address)
-	}
+	account := x.readAccounts(ctx).Of(g.Address)
+	address := account.Image(spec.Address(g.Image))
 	var image *spec.Image
 	if found, err := session.Image(ctx, string(address)); address != "" && err == nil { // It may have left the spec.
 		image = &spec.Image{
 			Name: found.Name, Location: found.Source, Format: found.Format, Properties: found.Properties,
 		}
 	}
-	return login.UserOf(want, address, image)
+	return account.User(address, image)
+}
+
+// readAccounts returns the accounts of the folder's guests. Files with mistakes only have none to offer.
+func (x *sshCommand) readAccounts(ctx context.Context) login.Accounts {
+	accounts, ok := specdir.Recall[login.Accounts](&x.source.Loader, x.c, ".")
+	if ok || !specdir.HasSpec(".") {
+		return accounts
+	}
+	if x.source.AppliedRevision(ctx, x.c, ".") == 0 { // The files may exceed a limit, which would end this process.
+		_, files, _ := x.source.EvaluateInChild(ctx, x.c, ".")
+		return login.ReadAccounts(files)
+	}
+	if folder, diags, err := x.source.Evaluate(ctx, x.c, "."); err == nil && !diags.HasErrors() {
+		accounts = login.ReadAccounts(folder.Spec)
+		specdir.Remember(x.source.FingerprintOf(x.c, folder), accounts)
+	}
+	return accounts
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -72,49 +71,55 @@ func isServerAddress(text string) bool {
 
 var serversAssignment = lazy.Regexp(`servers("\s*:|\s*=|\s*/\*)`)
 
-// Servers returns the addresses that the novaplan block in dir names, or nil. It evaluates nothing, and leaves
-// mistakes elsewhere in the folder to Load.
-func Servers(dir string) ([]string, error) {
-	lim := Limits{}.withDefaults()
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		name := e.Name()
-		if isIgnoredFile(name) || !strings.HasSuffix(name, SpecSuffix) && !strings.HasSuffix(name, SpecJSONSuffix) {
-			continue
-		}
-		src, _ := readLimited(filepath.Join(dir, name), lim.FileBytes)
-		src, _, _ = textfile.Decode(src)
-		if !bytes.Contains(src, []byte("novaplan")) || !serversAssignment().Match(src) {
-			continue
-		}
-		if attr := findServers(name, src, lim); attr != nil {
-			addresses, problem := serversOf(attr.Expr)
-			if problem != "" {
-				return nil, fmt.Errorf("%s: %s", fileLine(attr.Range), problem)
-			}
-			return addresses, nil
-		}
+// ServersIn returns the addresses that a novaplan block in a file names. It returns nil if there are none, or if the
+// file is no part of a spec. It evaluates nothing, and leaves other mistakes to Load.
+func ServersIn(path string) ([]string, error) {
+	name, lim := filepath.Base(path), Limits{}.withDefaults()
+	if isIgnoredFile(name) || !strings.HasSuffix(name, SpecSuffix) && !strings.HasSuffix(name, SpecJSONSuffix) {
+		return nil, nil
 	}
-	return nil, nil
+	src, _ := readLimited(path, lim.FileBytes)
+	src, _, _ = textfile.Decode(src)
+	at := serversAssignment().FindIndex(src)
+	if at == nil || !bytes.Contains(src, []byte("novaplan")) {
+		return nil, nil
+	}
+	var attr *hcl.Attribute
+	isSound := false
+	if rest, _, ok := bytes.Cut(src[at[1]:], []byte("\n}")); ok { // The block mostly heads a file that may be long.
+		attr, isSound = findServers(name, src[:at[1]+len(rest)+len("\n}")], lim)
+	}
+	if attr == nil || !isSound {
+		attr, _ = findServers(name, src, lim)
+	}
+	if attr == nil {
+		return nil, nil
+	}
+	addresses, problem := serversOf(attr.Expr)
+	if problem != "" {
+		return nil, fmt.Errorf("%s: %s", fileLine(attr.Range), problem)
+	}
+	return addresses, nil
 }
 
-// findServers returns the argument servers of a file's novaplan block, or nil.
-func findServers(name string, src []byte, lim Limits) *hcl.Attribute {
+// findServers returns the argument servers of a file's novaplan block, or nil, and whether the file's syntax is sound.
+func findServers(name string, src []byte, lim Limits) (attr *hcl.Attribute, isSound bool) {
 	var file *hcl.File
+	var diags hcl.Diagnostics
 	if isJSON := strings.HasSuffix(name, SpecJSONSuffix); isJSON && scanJSON(src, lim) == nil {
-		file, _ = json.Parse(src, name)
+		file, diags = json.Parse(src, name)
 	} else if !isJSON && scanExact(src, lim) == nil {
-		file, _ = hclsyntax.ParseConfig(src, name, hcl.InitialPos)
+		file, diags = hclsyntax.ParseConfig(src, name, hcl.InitialPos)
 	}
 	if file == nil || file.Body == nil {
-		return nil
+		return nil, false
 	}
 	top, _, _ := file.Body.PartialContent(&hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{{Type: "novaplan"}}})
 	for _, b := range top.Blocks {
 		content, _, _ := b.Body.PartialContent(&hcl.BodySchema{Attributes: []hcl.AttributeSchema{{Name: "servers"}}})
 		if attr := content.Attributes["servers"]; attr != nil {
-			return attr
+			return attr, !diags.HasErrors()
 		}
 	}
-	return nil
+	return nil, false
 }

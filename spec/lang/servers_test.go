@@ -14,6 +14,8 @@ func TestServersAndLoadAgree(t *testing.T) {
 		`{"novaplan": {"servers": ["https://a:1"]}}`:                   "[https://a:1]",
 		"\ufeffnovaplan {\r\nservers /**/ = [\"https://a\"]\r\n}":      "[https://a]",
 		"novaplan {}\nlocals { servers = [\"https://a\"] }":            "[]",
+		"/*\nnovaplan {\nservers = [\"https://a\"]\n}\n*/":             "[]",
+		"novaplan {\nservers = [\"https://a\"]\n}\nlocals {}":          "[https://a]",
 		`novaplan { servers = "https://a" }`:                           "Write a list",
 		`novaplan { servers = [] }`:                                    "Write a list",
 		`novaplan { servers = [lower("https://a")] }`:                  "plain strings",
@@ -28,7 +30,7 @@ func TestServersAndLoadAgree(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		servers, err := Servers(dir)
+		servers, err := ServersIn(filepath.Join(dir, name))
 		if got := fmt.Sprint(servers, err); !strings.Contains(got, want) || (err == nil) != (want[0] == '[') {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}

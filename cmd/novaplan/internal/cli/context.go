@@ -53,6 +53,8 @@ type Context struct {
 
 	Transcript *Transcript // if set, it also gets what PrintDiagnostics prints
 
+	Read *sync.Map // the results that FromFile keeps; nil keeps none
+
 	Started time.Time     // when the command started
 	input   *bufio.Reader // buffers In for questions
 }

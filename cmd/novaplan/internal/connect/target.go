@@ -15,7 +15,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/internal/advise"
-	"github.com/novaplan/novaplan/spec/lang"
 )
 
 // A command goes to the server that the first of these names: -addr or -login, NOVAPLAN_ADDR or NOVAPLAN_LOGIN, the
@@ -74,7 +73,7 @@ func ServerOfSpec(c *cli.Context, dir string) *Target {
 
 // noteIfFolderDiffers says that the environment has overruled a folder. A variable may be left from another fleet.
 func (t *Target) noteIfFolderDiffers(c *cli.Context, dir string) {
-	written, _ := lang.Servers(dir) // Loading the folder reports a mistake.
+	written, _ := specdir.Servers(c, dir) // Loading the folder reports a mistake.
 	named, _ := canonicalAddresses(written)
 	chosen, _ := canonicalAddresses(t.Addresses) // A socket can't be compared.
 	if named == nil || chosen == nil || overlap(named, chosen) || t.Login != nil && overlap(named, t.Login.Servers()) {
@@ -136,7 +135,7 @@ func isInFolder() bool {
 		if _, err := os.Stat(Location{Dir: dir}.RecordDir()); err == nil && specdir.HasSpec(dir) {
 			return true
 		}
-		if servers, _ := lang.Servers(dir); servers != nil {
+		if servers, _ := specdir.Servers(new(cli.Context), dir); servers != nil {
 			return true
 		}
 	}
@@ -255,7 +254,7 @@ func folderServer(c *cli.Context, dir string) *Target {
 	record := Location{Dir: dir}
 	record.Simulate = record.HasOnlySimulation()
 	movedTo, moved := cluster.MovedTo(record.RecordDir())
-	addresses, err := lang.Servers(dir)
+	addresses, err := specdir.Servers(c, dir)
 	switch {
 	case err != nil:
 		return &Target{refusal: err}
@@ -393,7 +392,7 @@ func IsServerNamed(c *cli.Context) bool { return namedLogin(c) != nil }
 func IsPlainFolder(dir string) bool {
 	record := Location{Dir: dir}
 	record.Simulate = record.HasOnlySimulation()
-	servers, err := lang.Servers(dir)
+	servers, err := specdir.Servers(new(cli.Context), dir)
 	return specdir.HasSpec(dir) && servers == nil && err == nil && record.checkNotMoved() == nil
 }
 

@@ -97,12 +97,6 @@ func withUser(image *spec.Image, user string) *spec.Image {
 	return &other
 }
 
-// UserOf returns the user that an instance's image or its unsealed user data makes, or "". image is as for wayOf.
-func UserOf(in *spec.Instance, address spec.Address, image *spec.Image) string {
-	userData, _ := in.UserData.Plain()
-	return wayOf(userData, address, withUser(image, in.Properties[adminUser]), true).User
-}
-
 // wayOf returns the way into an instance. image is nil for a snapshot, and for the image of another stack.
 func wayOf(userData string, address spec.Address, image *spec.Image, hasKey bool) Way {
 	if address == "" {
@@ -111,27 +105,22 @@ func wayOf(userData string, address spec.Address, image *spec.Image, hasKey bool
 	if image == nil {
 		image = &spec.Image{Address: address}
 	}
-	// A disk that was a machine before has that machine's accounts, and not those of a cloud image.
-	wasMachine := address.Kind() != "image" || image.IsConverted() && image.Format != "raw"
+	hasAccounts := wasMachine(address, image)
 	lower := strings.ToLower(userData)
 	keyInText, passwordInText := keyPattern().MatchString(lower), mentionsPassword(lower)
 	config := readCloudConfig(userData)
 	way := Way{
-		SSH:     hasKey || keyInText || wasMachine || passwordInText && config.passwordsBySSH(),
+		SSH:     hasKey || keyInText || hasAccounts || passwordInText && config.passwordsBySSH(),
 		Display: image.Properties["os_type"] == "windows",
 		Unseen:  !strings.Contains(lower, "qemu-guest-agent"),
 
-		keyOnly:    !passwordInText && !wasMachine && !isOpaque(lower),
+		keyOnly:    !passwordInText && !hasAccounts && !isOpaque(lower),
 		needsNames: fetchesByName().MatchString(lower) && !setsNameServers().MatchString(lower),
 	}
 	way.Locked = way.keyOnly && !way.SSH
-	usual := image.Properties[adminUser]
-	if usual == "" && !wasMachine {
-		usual = usualUser(image.Properties["os_distro"], image.FileName(), image.Name, address.Label())
-	}
-	if user := config.user(usual); len(user) <= 64 && userPattern().MatchString(user) {
-		way.User, way.OwnUser = user, user != usual
-	}
+	usual := defaultUser(address, image)
+	way.User = config.users().pick(usual)
+	way.OwnUser = way.User != "" && way.User != usual
 	return way
 }
 
@@ -198,8 +187,8 @@ func (c cloudConfig) passwordsBySSH() bool {
 	return c.Pwauth == true || c.Pwauth == "yes" || c.Pwauth == "true" || c.Pwauth == "on"
 }
 
-// user returns the first user with a key, else the image's if that is kept, else the first with a password.
-func (c cloudConfig) user(usual string) string {
+// users chooses the first user with a key, else the image's if that is kept, else the first with a password.
+func (c cloudConfig) users() userChoice {
 	keepsUsual, withPassword := c.Users == nil || c.User != nil, ""
 	for _, entry := range c.Users {
 		keepsUsual = keepsUsual || entry == "default"
@@ -207,16 +196,16 @@ func (c cloudConfig) user(usual string) string {
 		for field := range fields {
 			switch {
 			case keyPattern().MatchString(strings.ReplaceAll(field, "-", "_")):
-				return nameOf(entry)
+				return userChoice{First: nameOf(entry), DropsUsual: true}
 			case mentionsPassword(field):
 				withPassword = cmp.Or(withPassword, nameOf(entry))
 			}
 		}
 	}
 	if !keepsUsual {
-		return withPassword
+		return userChoice{DropsUsual: true, Last: withPassword}
 	}
-	return cmp.Or(nameOf(c.User), nameOf(c.SystemInfo.DefaultUser), usual, withPassword)
+	return userChoice{First: cmp.Or(nameOf(c.User), nameOf(c.SystemInfo.DefaultUser)), Last: withPassword}
 }
 
 // nameOf returns the name of a user who is given by name or by a mapping.

@@ -85,11 +85,11 @@ func Recall[T any](l *Loader, c *cli.Context, dir string) (value T, ok bool) {
 	sums := map[string]watch.Sum{}
 	for _, f := range files {
 		if IsSpecFile(f.Name()) {
-			sums[f.Name()] = watch.SumAt(filepath.Join(dir, f.Name()))
+			sums[f.Name()] = cli.FromFile(c, filepath.Join(dir, f.Name()), watch.SumAt)
 		}
 	}
 	for _, path := range m.Reads {
-		sums[path] = watch.SumAt(path)
+		sums[path] = cli.FromFile(c, path, watch.SumAt)
 	}
 	if l.digest(c, sums) != m.Digest {
 		return value, false

@@ -2,6 +2,7 @@ package specdir
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -23,12 +24,12 @@ type Stack struct {
 // FindStack returns the stack of a folder that has spec files, whatever mistakes it has elsewhere. If they hide the
 // name, the name at the folder's last plan counts.
 func (l *Loader) FindStack(ctx context.Context, c *cli.Context, dir string) Stack {
+	if applied, ok := Recall[Applied](l, c, dir); ok {
+		return Stack{Name: cmp.Or(applied.Stack.Name, spec.DefaultStack), Hostless: applied.Stack.Hostless}
+	}
 	kept := ReadKeptCatalog(dir)
 	if kept.Spec == nil && !mayNameStack(dir) {
 		return Stack{Name: spec.DefaultStack}
-	}
-	if applied, ok := Recall[Applied](l, c, dir); ok {
-		return applied.Stack
 	}
 	result := l.tryWithoutCatalog(ctx, c, dir)
 	switch named := result.Stack.Name != "" && result.Stack.Name != spec.DefaultStack; {
