@@ -79,7 +79,7 @@ func (t ties) addSpec(s *spec.Spec, changed map[spec.Address]bool) {
 				t.tie(block, a)
 			}
 		}
-		for _, list := range [][]spec.Address{in.SameHost, in.DifferentHost, in.DependsOn} {
+		for _, list := range [][]spec.Address{in.SameHost, in.DifferentHost} {
 			for _, a := range list {
 				t.tie(block, a.Block())
 			}
@@ -92,6 +92,14 @@ func (t ties) addSpec(s *spec.Spec, changed map[spec.Address]bool) {
 			if n.MAC != "" {
 				t.tie(block, " mac "+spec.Address(n.MAC))
 			}
+		}
+	}
+	for _, d := range s.Dependencies() {
+		for _, a := range d.On {
+			t.tie(d.By[0].Address.Block(), a.Block())
+		}
+		for _, in := range d.By {
+			t.tie(in.Address.Block(), d.On[0].Block())
 		}
 	}
 	for i := range s.Snapshots {

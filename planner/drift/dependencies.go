@@ -19,7 +19,7 @@ func ShouldBeOn(st state.State, in *state.Instance) bool {
 // EarlyStarts returns the guests that a plan would start before a dependency that is expected back, each with that
 // dependency. A plan can order only its own operations, and has none for a guest whose host doesn't answer.
 func EarlyStarts(st state.State, seen *observed.Fleet, p *plan.Plan) map[spec.Address]*state.Instance {
-	s := &startOrder{st: st, starts: map[spec.Address]bool{}, missing: map[spec.Address]*state.Instance{}}
+	s := &startOrder{st: st, starts: map[spec.Address]bool{}, missing: map[*spec.Dependency]*state.Instance{}}
 	hasDependencies := false
 	for i := range p.Operations {
 		op := &p.Operations[i]
@@ -32,6 +32,7 @@ func EarlyStarts(st state.State, seen *observed.Fleet, p *plan.Plan) map[spec.Ad
 		return nil
 	}
 	s.findAwaited(seen)
+	s.dependency = spec.ByDependent(st.Desired.Spec.Dependencies())
 	early := map[spec.Address]*state.Instance{}
 	for i := range p.Operations {
 		if a := p.Operations[i].Instance; s.starts[a] && s.findMissing(a) != nil {
@@ -45,7 +46,9 @@ type startOrder struct {
 	st      state.State
 	starts  map[spec.Address]bool
 	awaited map[spec.Address][]*state.Instance // by their own addresses and those of their blocks
-	missing map[spec.Address]*state.Instance   // the results so far, by the addresses in depends_on
+
+	dependency map[spec.Address]*spec.Dependency    // by the dependent
+	missing    map[*spec.Dependency]*state.Instance // the results so far
 }
 
 // findAwaited lists the guests that aren't seen to run, and that no policy leaves off.
@@ -74,21 +77,20 @@ func (s *startOrder) findAwaited(seen *observed.Fleet) {
 
 // findMissing returns an awaited guest that the plan doesn't start, and on which a guest depends, directly or not.
 func (s *startOrder) findMissing(a spec.Address) *state.Instance {
-	for _, name := range s.st.Desired.Index.Instances[a].DependsOn {
-		if _, known := s.missing[name]; !known {
-			s.missing[name] = nil // A cycle ends here.
-			for _, in := range s.awaited[name] {
-				if s.starts[in.Address] {
-					in = s.findMissing(in.Address)
-				}
-				s.missing[name] = in
-				if in != nil {
-					break
-				}
+	d := s.dependency[a]
+	if in, known := s.missing[d]; known || d == nil {
+		return in
+	}
+	s.missing[d] = nil // A cycle ends here.
+	for _, name := range d.On {
+		for _, in := range s.awaited[name] {
+			if s.starts[in.Address] {
+				in = s.findMissing(in.Address)
 			}
-		}
-		if in := s.missing[name]; in != nil {
-			return in
+			if in != nil {
+				s.missing[d] = in
+				return in
+			}
 		}
 	}
 	return nil

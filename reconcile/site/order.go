@@ -21,7 +21,7 @@ type node struct {
 
 // newOrder returns the nodes of all guests by UUID.
 func newOrder(st state.State, servers plan.Servers) map[string]*node {
-	guests, sets, last := map[string]*node{}, map[spec.Address]*node{}, &node{}
+	guests, sets, last := map[string]*node{}, map[spec.Address][]*node{}, &node{}
 	link := func(first, then *node) {
 		first.after, then.before = append(first.after, then), append(then.before, first)
 	}
@@ -34,20 +34,22 @@ func newOrder(st state.State, servers plan.Servers) map[string]*node {
 			continue
 		}
 		link(n, last)
-		if st.Desired == nil || st.Desired.Index.Instances[in.Address] == nil {
-			continue
-		}
-		for _, name := range st.Desired.Index.Instances[in.Address].DependsOn {
-			if sets[name] == nil {
-				sets[name] = &node{}
+	}
+	for _, d := range st.Wanted().Spec.Dependencies() {
+		dependents := &node{}
+		for _, want := range d.By {
+			if in, ok := st.Instances.Get(string(want.Address)); ok && !guests[in.UUID].isServer {
+				link(guests[in.UUID], dependents)
 			}
-			link(n, sets[name])
+		}
+		for _, name := range d.On {
+			sets[name] = append(sets[name], dependents)
 		}
 	}
 	for _, n := range guests {
 		for _, name := range []spec.Address{n.in.Address, n.in.Address.Block()} {
-			if set := sets[name]; set != nil {
-				link(set, n)
+			for _, dependents := range sets[name] {
+				link(dependents, n)
 			}
 		}
 	}

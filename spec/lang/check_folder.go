@@ -2,6 +2,7 @@ package lang
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -137,17 +138,11 @@ func (ev *evaluator) checkImages(s *spec.Spec) {
 
 // checkDependencies refuses cycles of depends_on, block by block.
 func (ev *evaluator) checkDependencies(s *spec.Spec) {
-	after := map[spec.Address][]spec.Address{}
-	for n := range s.Instances {
-		i := &s.Instances[n]
-		if len(i.DependsOn) > 0 {
-			after[i.Address] = i.DependsOn
-		}
-	}
-	state := map[spec.Address]evalState{}
-	for n := range s.Instances {
-		if a := s.Instances[n].Address; after[a] != nil && state[a] == waiting {
-			ev.findDependencyCycles(a, after, state)
+	all := s.Dependencies()
+	after, state := spec.ByDependent(all), map[*spec.Dependency]evalState{}
+	for _, d := range all {
+		if state[d] == waiting {
+			ev.findDependencyCycles(d.By[0].Address, after, state)
 		}
 	}
 }
@@ -155,35 +150,33 @@ func (ev *evaluator) checkDependencies(s *spec.Spec) {
 // findDependencyCycles reports the cycles reachable from start. It uses an explicit stack, because a chain can be as
 // long as the spec.
 func (ev *evaluator) findDependencyCycles(
-	start spec.Address, after map[spec.Address][]spec.Address, state map[spec.Address]evalState,
+	start spec.Address, after map[spec.Address]*spec.Dependency, state map[*spec.Dependency]evalState,
 ) {
 	type step struct {
 		at   spec.Address
 		next int
 	}
 	stack := []step{{at: start}}
-	state[start] = running
+	state[after[start]] = running
 	for len(stack) > 0 {
 		top := &stack[len(stack)-1]
-		if top.next == len(after[top.at]) {
-			state[top.at] = finished
+		if top.next == len(after[top.at].On) {
+			state[after[top.at]] = finished
 			stack = stack[:len(stack)-1]
 			continue
 		}
-		to := after[top.at][top.next]
+		to := after[top.at].On[top.next]
 		top.next++
-		switch {
-		case state[to] == running:
-			var names []string
-			for _, s := range stack {
-				if len(names) > 0 || s.at == to {
-					names = append(names, string(s.at))
-				}
+		switch d := after[to]; {
+		case state[d] == running:
+			names := []string{string(to)}
+			for _, s := range stack[slices.IndexFunc(stack, func(s step) bool { return after[s.at] == d })+1:] {
+				names = append(names, string(s.at))
 			}
 			ev.errorOnce(ev.attrRange(to, "depends_on"), "Cycle of depends_on",
 				strings.Join(append(names, string(to)), " -> ")+".")
-		case state[to] == waiting && after[to] != nil:
-			state[to] = running
+		case state[d] == waiting && d != nil:
+			state[d] = running
 			stack = append(stack, step{at: to})
 		}
 	}

@@ -302,12 +302,12 @@ func (ev *evaluator) applyDependsOn() {
 	}
 	for _, b := range ev.allBlocks("instance") {
 		list, _ := b.elements.([]spec.Instance)
+		own, joined := []spec.Address(nil), slices.Clip(after)
 		for i := range list {
-			if own := list[i].DependsOn; len(own) > 0 {
-				list[i].DependsOn = slices.Concat(own, after)
-			} else {
-				list[i].DependsOn = slices.Clip(after)
+			if !spec.SameList(own, list[i].DependsOn) {
+				joined = slices.Concat(list[i].DependsOn, after)
 			}
+			own, list[i].DependsOn = list[i].DependsOn, joined
 		}
 	}
 }

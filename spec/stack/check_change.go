@@ -95,8 +95,13 @@ func (ch *change) checkReferences() {
 		for _, to := range in.References() {
 			refuse(in.Address, in.Source, *to)
 		}
-		for _, to := range slices.Concat(in.SameHost, in.DifferentHost, in.DependsOn) {
+		for _, to := range slices.Concat(in.SameHost, in.DifferentHost) {
 			refuse(in.Address, in.Source, to)
+		}
+	}
+	for _, d := range ch.part.Dependencies() {
+		for _, to := range d.On {
+			refuse(d.By[0].Address, d.By[0].Source, to)
 		}
 	}
 	for _, g := range ch.part.SecurityGroups {

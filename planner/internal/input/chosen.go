@@ -157,6 +157,7 @@ func (g *Given) reachedByTargets() map[spec.Address]bool {
 
 // noteNeeds adds the blocks that the chosen instances refer to, and reports whether one has a security group.
 func (g *Given) noteNeeds(reached map[spec.Address]bool) (filtered bool) {
+	var needed []spec.Address
 	for _, s := range []*spec.Spec{g.Base().Spec, g.Spec} {
 		for i := range s.Instances {
 			in := &s.Instances[i]
@@ -164,9 +165,15 @@ func (g *Given) noteNeeds(reached map[spec.Address]bool) (filtered bool) {
 				continue
 			}
 			filtered = filtered || len(in.SecurityGroups) > 0
-			for _, a := range slices.Concat(refs.Of(in), in.DependsOn, in.SameHost) {
+			for _, a := range slices.Concat(refs.Of(in), in.SameHost) {
 				reached[a] = a != ""
 			}
+			if !spec.SameList(needed, in.DependsOn) {
+				for _, a := range in.DependsOn {
+					reached[a] = true
+				}
+			}
+			needed = in.DependsOn
 		}
 	}
 	return filtered
