@@ -136,6 +136,9 @@ func (w *testFleet) start(id string) *state.Refusal {
 func (w *testFleet) finish(id string) {
 	w.t.Helper()
 	op, _ := w.st.Operations.Get(id)
+	if op.Action == state.Barrier {
+		return
+	}
 	before, _ := w.st.Instances.Get(string(op.Instance))
 	finish := &state.Finish{Operation: id, Epoch: 1}
 	if op.Kind == state.Revertible {

@@ -6,10 +6,10 @@ import (
 )
 
 // OutlastsHold reports whether an operation may run unattended although its stack is held. It carries out a recorded
-// stop that doesn't rest on the restored record.
+// stop that doesn't rest on the restored record, or it does nothing.
 func OutlastsHold(st state.State, op *state.Operation) bool {
 	if op.Reason.Code != plan.ReasonRecordedStop {
-		return false
+		return op.Action == state.Barrier
 	}
 	in, ok := st.Instances.Get(string(op.Instance))
 	return ok && in.RecordedStop != nil && !st.HasArchivedStop(in)

@@ -137,6 +137,9 @@ func (c *Controller) startOperation(
 	if r := result.Refused; r != nil {
 		return nil, workerResult{it, classifyRefusal(c.rec.State(), op.ID, r), r}
 	}
+	if op.Action == state.Barrier {
+		return nil, workerResult{it, endFinal, nil}
+	}
 	op, ok = c.rec.State().Operations.Get(op.ID)
 	if !ok || op.Epoch != epoch {
 		return nil, workerResult{it, endLost, fmt.Errorf("operation %s was taken over", it.Op.ID)}

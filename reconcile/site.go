@@ -83,8 +83,8 @@ func (c *Controller) approveSiteStarts(ctx context.Context, by string) (func(*st
 	p := &plan.Plan{Base: whole.Base, Digest: whole.Digest, Errors: whole.Errors}
 	early, omitted, tried := drift.EarlyStarts(st, seen, whole), map[string]bool{}, map[spec.Address]bool{}
 	for _, op := range whole.Operations {
-		omitted[op.ID] = op.Reason.Code != plan.ReasonSiteStart || early[op.Instance] != nil ||
-			slices.ContainsFunc(op.After, func(id string) bool { return omitted[id] })
+		omitted[op.ID] = op.Reason.Code != plan.ReasonSiteStart && op.Action != state.Barrier ||
+			early[op.Instance] != nil || slices.ContainsFunc(op.After, func(id string) bool { return omitted[id] })
 		if !omitted[op.ID] {
 			p.Operations, tried[op.Instance] = append(p.Operations, op), true
 		}

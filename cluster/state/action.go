@@ -5,7 +5,7 @@ import "slices"
 // Action is the type of an operation.
 type Action string
 
-// The actions. Each has its rows in actionTable, and its steps in reconcile/operation.
+// The actions. Each has its rows in actionTable, and all but Barrier have steps in reconcile/operation.
 const (
 	Create     Action = "create"    // build and start (or leave off) at To
 	Terminate  Action = "terminate" // stop, undefine, disks to the trash, at From
@@ -74,6 +74,10 @@ const (
 
 	// CheckReady waits until a guest is ready. It changes nothing on a host, so other operations may run beside it.
 	CheckReady Action = "check-ready"
+
+	// Barrier does nothing. Many operations wait for it instead of for the many that it waits for. It has no steps: its
+	// start is its end.
+	Barrier Action = "barrier"
 
 	// TendBackups is the action of the kinds VerifyBackups, DiscardBackups and ScanBackups. It concerns no instance.
 	TendBackups Action = "backups"

@@ -140,6 +140,9 @@ var actionTable = []actionRow{
 		{plain, "readiness check", Floor, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
 		{kind(Lenient), "readiness check", Floor, LaneCheck, GuestUntouched, DefinitionKept, ReadyWatched},
 	}},
+	{Barrier, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
+		{plain, "barrier", levelDefaults, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+	}},
 	{TendBackups, noRedefinition, !rolling, checksDisks, "", []variantRow{
 		{kind(VerifyBackups), "verify", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(DiscardBackups), "discard", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},

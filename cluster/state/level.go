@@ -51,7 +51,7 @@ const (
 	// autostart and devices, running guests get keys, and config drives follow the edits of networks.
 	levelFailover uint32 = 14
 	// levelDefaults adds what safe defaults need: the authority that certifies hosts, shutdowns that never cut the
-	// power unasked, and the settings by which a spec accepts a risk.
+	// power unasked, and the settings by which a spec accepts a risk. It also adds the action Barrier.
 	levelDefaults uint32 = 15
 )
 

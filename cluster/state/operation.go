@@ -122,6 +122,9 @@ type Operation struct {
 	// instance from its group, or join the members that have already moved.
 	Unit spec.Address `json:"unit,omitempty"`
 
+	// Barrier is the subject of that action. It is no block's address, and says which stack owns the operation.
+	Barrier spec.Address `json:"barrier,omitempty"`
+
 	// Named is set on a migration whose destination somebody has named, so that no other is tried.
 	Named bool `json:"named,omitempty"`
 
@@ -244,10 +247,7 @@ func (o *Operation) Subject() spec.Address {
 	if o.Backup != nil {
 		return o.Backup.Subject
 	}
-	if o.To != "" {
-		return o.To
-	}
-	return o.From
+	return cmp.Or(o.To, o.From, o.Barrier)
 }
 
 // OperationID is the id of the n-th operation (from 1) of the next plan of st: "<approval>-<n>".

@@ -19,6 +19,9 @@ func (t *transition) start(c *Start) *Refusal {
 	if !ok {
 		return refuse(Unknown, "there is no operation %s", c.Operation)
 	}
+	if op.Phase == Pending && op.Action == Barrier {
+		return t.passBarrier(*op)
+	}
 	if op.Phase == Pending {
 		op = t.withCurrentHost(t.withCurrentSize(t.withCurrentSource(op)))
 	}

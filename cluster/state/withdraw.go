@@ -61,6 +61,7 @@ func (t *transition) withdrawOperation(id, reason string) int {
 	if op.WasOn {
 		t.withdrawShutdown(op, reason)
 	}
+	t.withdrawIdleBarriers(op, reason)
 	return 1
 }
 
@@ -71,8 +72,12 @@ func (t *transition) cancelDependents(id string, phase Phase) {
 	for key := range t.index.dependents.Prefix(prefix) {
 		dependents = append(dependents, key[len(prefix):])
 	}
+	reason := fmt.Sprintf("%s, which it comes after, %s", id, describeEnd(phase))
+	if op, _ := t.Operations.Get(id); op.Action == Barrier { // Its own reason names the cause.
+		reason = op.Error
+	}
 	for _, other := range dependents {
-		t.withdrawOperation(other, fmt.Sprintf("%s, which it comes after, %s", id, describeEnd(phase)))
+		t.withdrawOperation(other, reason)
 	}
 }
 

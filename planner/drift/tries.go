@@ -131,8 +131,9 @@ func TriesOf(st state.State) AllTries {
 			all.tasks[id] = t
 		}
 	}
+	known := map[*state.Operation]bool{}
 	for subject, op := range last {
-		if wasWithdrawn(st, op) {
+		if wasWithdrawn(st, op, known) {
 			all.withdrawn[subject] = true
 		}
 	}
@@ -155,18 +156,21 @@ func isAttempt(op *state.Operation) bool {
 	return false
 }
 
-// wasWithdrawn reports whether a user cancelled an operation, or one that it waited for.
-func wasWithdrawn(st state.State, op *state.Operation) bool {
+// wasWithdrawn reports whether a user cancelled an operation, or one that it waited for. known has earlier answers.
+func wasWithdrawn(st state.State, op *state.Operation, known map[*state.Operation]bool) bool {
 	if op.WasCancelledByHand() {
 		return true
 	}
 	if op.Phase != state.Cancelled {
 		return false
 	}
-	return slices.ContainsFunc(op.After, func(id string) bool { // The graph has no cycles, so this ends.
-		before, ok := st.Operations.Get(id)
-		return ok && wasWithdrawn(st, before)
-	})
+	if _, ok := known[op]; !ok {
+		known[op] = slices.ContainsFunc(op.After, func(id string) bool { // The graph has no cycles, so this ends.
+			before, ok := st.Operations.Get(id)
+			return ok && wasWithdrawn(st, before, known)
+		})
+	}
+	return known[op]
 }
 
 // consecutiveTries counts the consecutive attempts at the end of ops, which is sorted oldest first.

@@ -25,6 +25,7 @@ const (
 	ReasonHint           = "host-hint"        // its host breaks its same_host or different_host
 	ReasonGroupMove      = "group-move"       // its affinity group moves as a whole
 	ReasonHop            = "hop"              // it makes room for a swap that has no other way
+	ReasonDependsOn      = "depends-on"       // a barrier stands between two large blocks
 	ReasonFoundStopped   = "found-stopped"    // drift: the domain is off
 	ReasonFoundCrashed   = "found-crashed"    // drift: the guest crashed
 	ReasonFoundPaused    = "found-paused"     // drift: its vCPUs are stopped

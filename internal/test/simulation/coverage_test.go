@@ -32,7 +32,8 @@ func everyOperation() []string {
 		}
 	}
 	for _, action := range state.Actions() {
-		if !slices.ContainsFunc(sequences, func(seq operation.Sequence) bool { return seq.Action == action }) {
+		if action != state.Barrier && // It takes larger blocks than these fleets have, and touches no host.
+			!slices.ContainsFunc(sequences, func(seq operation.Sequence) bool { return seq.Action == action }) {
 			names = append(names, string(action))
 		}
 	}

@@ -56,6 +56,7 @@ type review struct {
 	guards *protections
 	lines  map[spec.Address][]*plan.Change // see linesOf
 	added  []plan.Change
+	lists  abridger
 
 	targets, excluded refs.Selection // see isShield
 }
@@ -95,7 +96,7 @@ func (r *review) showBlock(b specdiff.Block) {
 		return
 	}
 	ch, weakened := newLine(b.Address, plan.ReasonBlockEdited, "edited"), r.guards.weakenedBy(b)
-	for _, e := range b.Edits() {
+	for _, e := range r.lists.abridged(b).Edits() {
 		root, _, _ := strings.Cut(e.Name, ".")
 		// An ignored attribute changes all the same if the group or pool that it named is removed.
 		if len(weakened[root]) == 0 && r.isIgnored(b, e.Name) {

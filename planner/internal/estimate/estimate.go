@@ -40,6 +40,7 @@ func Plan(st state.State, seen *observed.Fleet, p *plan.Plan) {
 		if ch := &p.Changes[i]; ch.Action == plan.ActContinue {
 			for _, id := range ch.Operations {
 				if op, approved := st.Operations.Get(id); approved {
+					t.addBarriers(st, op)
 					add(op)
 				}
 			}
@@ -134,6 +135,17 @@ func (t *timetable) add(op *state.Operation, c cargo) {
 	}
 }
 
+// addBarriers adds the barriers that an approved operation waits for. They have no line in a plan.
+func (t *timetable) addBarriers(st state.State, op *state.Operation) {
+	for _, id := range op.After {
+		if _, isAdded := t.ends[id]; !isAdded {
+			if before, ok := st.Operations.Get(id); ok && before.Action == state.Barrier {
+				t.add(before, cargo{})
+			}
+		}
+	}
+}
+
 func (t *timetable) seconds() float64 {
 	return max(t.longest, t.relayed, t.all/float64(max(1, t.total)))
 }
@@ -143,7 +155,7 @@ func fixedSeconds(v state.Variant) float64 {
 	switch {
 	case v.Action == state.Create:
 		return secondsPerCreate
-	case v.Lane == state.LaneCheck:
+	case v.Lane == state.LaneCheck, v.Action == state.Barrier:
 		return 0
 	case v.Action == state.Migrate, v.Action == state.MoveDisks, v.Action == state.CopyShelvedImages:
 		return secondsPerMove

@@ -17,11 +17,11 @@ import (
 	"github.com/novaplan/novaplan/spec/hardware"
 )
 
-// decidedOperations returns the operations of a plan without backups and precached images.
+// decidedOperations returns the operations of a plan without backups, precached images and barriers.
 func decidedOperations(p *plan.Plan) []*state.Operation {
 	decided := make([]*state.Operation, 0, len(p.Operations))
 	for i := range p.Operations {
-		if op := &p.Operations[i]; !op.Background() {
+		if op := &p.Operations[i]; !op.Background() && op.Action != state.Barrier {
 			decided = append(decided, op)
 		}
 	}

@@ -18,6 +18,7 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 		out.Fail(plan.Message{Code: plan.CodeSiteDown, Summary: state.SiteHeld, Blocks: true})
 	}
 	showRecordedStops(given, out)
+	dropIdleBarriers(out)
 	p := &plan.Plan{
 		Base: given.State.Head(given.Options.Tenant), Unplaced: out.Unplaced, Errors: out.Errors,
 		Warnings: out.Warnings, Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze, Stops: out.Stops,
@@ -58,6 +59,19 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 		p.Digest = digestOfEffect(given.State, p, &given.Options)
 	}
 	return p
+}
+
+// dropIdleBarriers drops the new barriers whose dependents were all dropped.
+func dropIdleBarriers(out *draft.Draft) {
+	isAwaited := map[*draft.Job]bool{}
+	for _, j := range slices.Backward(out.Jobs) {
+		j.Dropped = j.Dropped || j.Op.Action == state.Barrier && !j.Approved && !isAwaited[j]
+		for _, before := range j.After {
+			if !j.Dropped && before.Op.Action == state.Barrier {
+				isAwaited[before] = true
+			}
+		}
+	}
 }
 
 // sortedLines returns the changes in reading order: hosts and other objects, work under way, terminations,

@@ -29,7 +29,7 @@ func RefuseOutdatedDisks(given *input.Given, hosts *fleet.Hosts, out *draft.Draf
 			Detail:  []string{"Run `novaplan takeover` first. It records what has changed on the hosts."},
 			Remedy:  plan.Remedy{Kind: plan.RemedyTakeover},
 		})
-		dropWithFollowers(out, j)
+		dropWithFollowers(out, j, j.Op.Subject())
 	}
 }
 

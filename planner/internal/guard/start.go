@@ -49,7 +49,7 @@ func RefuseOneWayJobs(given *input.Given, out *draft.Draft) {
 			m.Source = want.Source
 		}
 		out.Fail(m)
-		dropWithFollowers(out, j)
+		dropWithFollowers(out, j, j.Op.Subject())
 	}
 }
 
@@ -76,22 +76,27 @@ func RefuseRestartsWithoutPool(given *input.Given, out *draft.Draft) {
 				continue
 			}
 			out.Fail(m)
-			dropWithFollowers(out, j)
+			dropWithFollowers(out, j, j.Op.Subject())
 		}
 	}
 }
 
 // dropWithFollowers drops a job and those that wait for it, and reports the other objects that this holds up.
-func dropWithFollowers(out *draft.Draft, first *draft.Job) {
+// cause is the subject of the job, or of the one that a barrier waits for.
+func dropWithFollowers(out *draft.Draft, first *draft.Job, cause spec.Address) {
 	first.Dropped = true
 	for _, j := range out.Jobs {
 		if j.Dropped || j.Approved || !slices.Contains(j.After, first) {
 			continue
 		}
-		if a := j.Op.Subject(); a != first.Op.Subject() {
-			out.Fail(plan.Message{Code: plan.CodeTransition, Address: a, Summary: fmt.Sprintf(
-				"%s: its %s is left out, because it waits for %s", a, j.Noun(), first.Op.Subject())})
+		a := j.Op.Subject()
+		if j.Op.Action == state.Barrier {
+			a = cause
 		}
-		dropWithFollowers(out, j)
+		if a != cause {
+			out.Fail(plan.Message{Code: plan.CodeTransition, Address: a, Summary: fmt.Sprintf(
+				"%s: its %s is left out, because it waits for %s", a, j.Noun(), cause)})
+		}
+		dropWithFollowers(out, j, a)
 	}
 }

@@ -3,6 +3,7 @@ package order
 import (
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -15,37 +16,23 @@ import (
 // the opposite order. A dependency with a readiness check must have passed it. Instances without a job in this plan are
 // not waited for.
 func applyDependsOn(given *input.Given, out *draft.Draft, checks checks) {
-	if !anyDependsOn(given) {
-		return
-	}
-	blocks := instancesByBlock(given)
-	ups, downs := jobsByInstance(out, (*draft.Job).StartsGuest), jobsByInstance(out, func(j *draft.Job) bool {
-		return j.Op.Action == state.Terminate
-	})
-	stops := jobsByInstance(out, stopsGuest)
-	graph := &dependencies{after: map[spec.Address][]spec.Address{}}
-	for i := range given.Spec.Instances {
-		in := &given.Spec.Instances[i]
-		var awaited []*draft.Job
-		for _, name := range in.DependsOn {
-			for _, on := range expandAddress(given, name, blocks) {
-				if !graph.add(in.Address, on) {
-					reportCircularDependency(out, in, on)
-					continue
-				}
+	if all := expandDependencies(given); len(all) > 0 {
+		ups, stops := jobsByInstance(out, (*draft.Job).StartsGuest), jobsByInstance(out, stopsGuest)
+		for _, d := range withoutCycles(out, all) {
+			var awaited []*draft.Job
+			for _, on := range d.On {
 				if awaited = append(awaited, ups[on]...); checks[on] != nil {
 					awaited = append(awaited, checks[on])
 				}
-				link(stops[on], stops[in.Address])
 			}
+			linkAll(given, out, jobsOfDependents(ups, d), awaited)
+			linkAll(given, out, jobsOf(stops, d.On), jobsOfDependents(stops, d))
 		}
-		link(ups[in.Address], awaited)
 	}
-	// Terminated instances are described only by the base spec.
-	base := given.Base().Spec.Instances
-	for i := range base {
-		for _, on := range base[i].DependsOn {
-			link(downs[on], downs[base[i].Address])
+	downs := jobsByInstance(out, func(j *draft.Job) bool { return j.Op.Action == state.Terminate })
+	if len(downs) > 0 { // Terminated instances are described only by the base spec.
+		for _, d := range given.Base().Spec.Dependencies() {
+			linkAll(given, out, jobsOf(downs, d.On), jobsOfDependents(downs, d))
 		}
 	}
 }
@@ -53,38 +40,39 @@ func applyDependsOn(given *input.Given, out *draft.Draft, checks checks) {
 // restartAfterDependencies lets a guest restart only once those of its dependencies that have a ready block are ready.
 // It comes after the ordering by room, which prevails.
 func restartAfterDependencies(given *input.Given, out *draft.Draft, checks checks) {
-	if len(checks) == 0 || !anyDependsOn(given) {
+	if len(checks) == 0 {
 		return
 	}
-	blocks := instancesByBlock(given)
-	var names []spec.Address // Neighbours mostly have the same dependencies.
-	var awaited []*draft.Job
-	var earlier map[*draft.Job]bool
-	for _, j := range out.Jobs {
-		in := given.Index.Instances[j.Op.Instance]
-		if j.Approved || in == nil || !j.TakesGuestAway() || !j.Op.WatchesGuest() {
+	restarts := jobsByInstance(out, func(j *draft.Job) bool { return j.TakesGuestAway() && j.Op.WatchesGuest() })
+	for _, d := range expandDependencies(given) {
+		later := jobsOfDependents(restarts, d)
+		if len(later) == 0 {
 			continue
 		}
-		if !slices.Equal(names, in.DependsOn) {
-			names, awaited, earlier = in.DependsOn, nil, map[*draft.Job]bool{}
-			for _, name := range names {
-				for _, on := range expandAddress(given, name, blocks) {
-					if check := checks[on]; check != nil && given.Index.Instances[on].Ready != nil {
-						awaited = append(awaited, check)
-						markWithDependencies(check, earlier)
-					}
-				}
+		var awaited []*draft.Job
+		earlier := map[*draft.Job]bool{}
+		for _, on := range d.On {
+			if check := checks[on]; check != nil && given.Index.Instances[on].Ready != nil {
+				awaited = append(awaited, check)
+				markWithDependencies(check, earlier)
 			}
 		}
-		if !earlier[j] {
-			link([]*draft.Job{j}, awaited)
-		}
+		linkAll(given, out, slices.DeleteFunc(later, func(j *draft.Job) bool { return earlier[j] }), awaited)
 	}
 }
 
-func anyDependsOn(given *input.Given) bool {
-	has := func(in spec.Instance) bool { return len(in.DependsOn) > 0 }
-	return slices.ContainsFunc(given.Spec.Instances, has) || slices.ContainsFunc(given.Base().Spec.Instances, has)
+func jobsOf(jobs map[spec.Address][]*draft.Job, instances []spec.Address) (found []*draft.Job) {
+	for _, a := range instances {
+		found = append(found, jobs[a]...)
+	}
+	return found
+}
+
+func jobsOfDependents(jobs map[spec.Address][]*draft.Job, d *spec.Dependency) (found []*draft.Job) {
+	for _, in := range d.By {
+		found = append(found, jobs[in.Address]...)
+	}
+	return found
 }
 
 // jobsByInstance returns the new jobs of a kind, by instance.
@@ -98,12 +86,22 @@ func jobsByInstance(out *draft.Draft, kind func(*draft.Job) bool) map[spec.Addre
 	return found
 }
 
-// expandAddress returns the instance with an address, or all instances of the block with it.
-func expandAddress(given *input.Given, a spec.Address, blocks map[spec.Address][]spec.Address) []spec.Address {
-	if given.Index.Instances[a] != nil {
-		return []spec.Address{a}
+// expandDependencies returns the dependencies of the spec, with the instances of a block in place of its address.
+func expandDependencies(given *input.Given) []*spec.Dependency {
+	all := given.Spec.Dependencies()
+	blocks := sync.OnceValue(func() map[spec.Address][]spec.Address { return instancesByBlock(given) })
+	for _, d := range all {
+		names := d.On
+		d.On = make([]spec.Address, 0, len(names))
+		for _, a := range names {
+			if given.Index.Instances[a] != nil {
+				d.On = append(d.On, a)
+			} else {
+				d.On = append(d.On, blocks()[a]...)
+			}
+		}
 	}
-	return blocks[a]
+	return all
 }
 
 // instancesByBlock returns the instances of each block.
@@ -116,55 +114,49 @@ func instancesByBlock(given *input.Given) map[spec.Address][]spec.Address {
 	return all
 }
 
-func link(later, earlier []*draft.Job) {
-	for _, j := range later {
-		if len(earlier) == 1 {
-			j.WaitFor(earlier[0])
-			continue
+// withoutCycles reports the dependencies that close a cycle, and leaves them out. Only then does it look at each
+// instance by itself, so that the others of its block keep theirs.
+func withoutCycles(out *draft.Draft, all []*spec.Dependency) []*spec.Dependency {
+	hasCycle := false
+	findCycles(all, func(*spec.Dependency, spec.Address) { hasCycle = true })
+	if !hasCycle {
+		return all
+	}
+	var single []*spec.Dependency
+	for _, d := range all {
+		for i := range d.By {
+			single = append(single, &spec.Dependency{On: d.On, By: d.By[i : i+1]})
 		}
-		has := make(map[*draft.Job]bool, len(j.After)+len(earlier))
-		for _, before := range j.After {
-			has[before] = true
+	}
+	findCycles(single, func(d *spec.Dependency, on spec.Address) {
+		in := d.By[0]
+		d.On = slices.DeleteFunc(slices.Clone(d.On), func(a spec.Address) bool { return a == on })
+		out.Fail(plan.Message{Code: plan.CodeCircular, Address: in.Address, Source: in.Source,
+			Summary: fmt.Sprintf("%s depends on %s, which depends on it", in.Address, on),
+			Detail:  []string{"This one dependency is left out. Remove one of them."}})
+	})
+	return single
+}
+
+// findCycles searches depth first, and calls found for each address that leads back.
+func findCycles(all []*spec.Dependency, found func(d *spec.Dependency, on spec.Address)) {
+	of := spec.ByDependent(all)
+	isOpen := map[*spec.Dependency]bool{} // It has all that were visited.
+	var visit func(d *spec.Dependency)
+	visit = func(d *spec.Dependency) {
+		if _, isVisited := isOpen[d]; isVisited || d == nil {
+			return
 		}
-		for _, before := range earlier {
-			if !has[before] {
-				has[before], j.After = true, append(j.After, before)
+		isOpen[d] = true
+		for _, on := range d.On {
+			if isOpen[of[on]] {
+				found(d, on)
 			}
+			visit(of[on])
 		}
+		isOpen[d] = false
 	}
-}
-
-func reportCircularDependency(out *draft.Draft, in *spec.Instance, on spec.Address) {
-	out.Fail(plan.Message{Code: plan.CodeCircular, Address: in.Address, Source: in.Source,
-		Summary: fmt.Sprintf("%s depends on %s, which depends on it", in.Address, on),
-		Detail:  []string{"This one dependency is left out. Remove one of them."}})
-}
-
-// dependencies is the graph of depends_on, kept free of cycles.
-type dependencies struct {
-	after map[spec.Address][]spec.Address
-}
-
-// add notes that a depends on b, unless b already depends on a.
-func (d *dependencies) add(a, b spec.Address) bool {
-	if a == b || d.reaches(b, a, map[spec.Address]bool{}) {
-		return false
+	for _, d := range all {
+		visit(d)
 	}
-	d.after[a] = append(d.after[a], b)
-	return true
-}
-
-func (d *dependencies) reaches(from, to spec.Address, seen map[spec.Address]bool) bool {
-	for _, next := range d.after[from] {
-		if next == to {
-			return true
-		}
-		if !seen[next] {
-			seen[next] = true
-			if d.reaches(next, to, seen) {
-				return true
-			}
-		}
-	}
-	return false
 }

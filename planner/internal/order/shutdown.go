@@ -61,11 +61,7 @@ func splitRestart(given *input.Given, out *draft.Draft, jobs []*draft.Job) {
 	}
 	// The guest runs on while its restart has to wait for others.
 	for _, j := range jobs {
-		for _, before := range j.After {
-			if !comesAfter(before, first, map[*draft.Job]bool{}) {
-				stop.WaitFor(before)
-			}
-		}
+		waitUnlessAfter(stop, j.After, first)
 	}
 	first.WaitFor(stop)
 	restart.WaitFor(stop)
@@ -81,6 +77,17 @@ func splitRestart(given *input.Given, out *draft.Draft, jobs []*draft.Job) {
 	out.Add(stop, &plan.Change{
 		Address: a, Name: a.Short(), Action: plan.ActStop, From: hostOf(given, a), Reason: reason, Interrupts: true,
 	})
+}
+
+// waitUnlessAfter makes a stop wait for those of some jobs that don't come after first.
+func waitUnlessAfter(stop *draft.Job, jobs []*draft.Job, first *draft.Job) {
+	for _, before := range jobs {
+		if !comesAfter(before, first, map[*draft.Job]bool{}) {
+			stop.WaitFor(before)
+		} else if before.Op.Action == state.Barrier {
+			waitUnlessAfter(stop, before.After, first)
+		}
+	}
 }
 
 // bootBeforeMove adds a boot between the jobs of a guest that is off and its live move, which keeps the guest up while

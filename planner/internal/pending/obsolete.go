@@ -22,6 +22,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	if op.Kind == state.ForRestart { // It stands and falls with its restart; see isUnawaited.
 		return false
 	}
+	if op.Action == state.Barrier { // The record withdraws it with the last of its dependents.
+		return false
+	}
 	if op.Action == state.CheckReady {
 		return isCheckObsolete(given, op)
 	}

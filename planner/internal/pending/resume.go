@@ -125,6 +125,9 @@ func wouldBeAbandoned(given *input.Given, op *state.Operation) bool {
 
 // isShown reports whether an approved operation gets a line in the plan.
 func isShown(given *input.Given, op *state.Operation, address spec.Address) bool {
+	if op.Action == state.Barrier {
+		return false
+	}
 	if given.IsEvacuation() {
 		return given.Evacuates(address) && op.Kind.FromDead()
 	}

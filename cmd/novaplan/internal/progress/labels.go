@@ -43,6 +43,8 @@ func (l Labels) Subject(o *wire.Operation) string {
 		return o.Volume
 	case o.Action == string(state.TendBackups):
 		return o.Action
+	case o.Action == string(state.Barrier):
+		return "depends_on"
 	case o.To != "":
 		return l.host(o.To)
 	}
