@@ -73,7 +73,12 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if refused := t.linkOperations(c, ops); refused != nil {
 		return refused
 	}
-	if refused := t.checkQuotas(before); refused != nil {
+	if c.Manifest == nil && len(c.Discard) == 0 && t.Level >= levelDefaults {
+		refused = t.checkQuotasOfWork(before, ops)
+	} else {
+		refused = t.checkQuotas(before)
+	}
+	if refused != nil {
 		return refused
 	}
 	t.makeWay(ops)

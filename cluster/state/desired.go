@@ -39,6 +39,22 @@ type Proposal struct {
 
 // NewDesired indexes s, which must not change afterwards.
 func NewDesired(s *spec.Spec) *Desired {
+	d := indexSpec(s)
+	d.scopes = newUpdateScopes(d)
+	return d
+}
+
+// afterClientsEdit is NewDesired for a spec that differs from d's only in a stack of the API. The servers of clients
+// share no scope, so the scopes stay; see State.UpdateScope.
+func (d *Desired) afterClientsEdit(s *spec.Spec) *Desired {
+	next := indexSpec(s)
+	if d != nil {
+		next.scopes = d.scopes
+	}
+	return next
+}
+
+func indexSpec(s *spec.Spec) *Desired {
 	d := &Desired{Spec: s, Index: spec.NewIndex(s), policies: hostPolicies(s),
 		interruptions: map[spec.Address]int{}, members: map[spec.Address][]spec.Address{}}
 	for i := range s.Groups {
@@ -55,7 +71,6 @@ func NewDesired(s *spec.Spec) *Desired {
 			d.members[in.Group] = append(d.members[in.Group], in.Address)
 		}
 	}
-	d.scopes = newUpdateScopes(d)
 	return d
 }
 

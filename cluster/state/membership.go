@@ -8,14 +8,17 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Membership expands the rules that name a security group into rules for the addresses of its members.
 //
 // Any stack can join a shared group. So an instance admits only the members of its own stack and of the group's.
 type Membership struct {
+	find    func(tenant string) // adds a stack's members, once
 	groups  map[spec.Address]*spec.SecurityGroup
 	members map[groupInStack][]netip.Prefix
 	subnets map[groupInStack][]netip.Prefix // what the stack's instances admit
@@ -33,7 +36,8 @@ type groupInStack struct {
 	tenant string
 }
 
-// Membership returns the members that the groups of desired have once the operations are done.
+// Membership returns the members that the groups of desired have once the operations are done. It looks at
+// the instances of a stack only when a rule needs them.
 func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membership {
 	m := &Membership{}
 	if !desired.Spec.HasRemoteGroups() {
@@ -42,12 +46,7 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 	m.groups, m.members = desired.Index.SecurityGroups, map[groupInStack][]netip.Prefix{}
 	m.subnets, m.rules = map[groupInStack][]netip.Prefix{}, map[string][]string{}
 	m.counted, m.cut = map[string]int{}, map[groupInStack]bool{}
-	named := map[spec.Address]bool{}
-	for i := range desired.Spec.SecurityGroups {
-		for a := range desired.Spec.SecurityGroups[i].RemoteGroups {
-			named[a] = true
-		}
-	}
+	named := sync.OnceValue(func() map[spec.Address]bool { return namedGroups(desired.Spec) })
 	future := map[spec.Address][]NIC{}
 	for op := range ops {
 		if op.SetsFilters() {
@@ -56,19 +55,38 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 			future[op.Instance] = nil
 		}
 	}
-	for i := range desired.Spec.Instances {
-		in := &desired.Spec.Instances[i]
-		nics, changes := future[in.Address]
-		if have, ok := s.Instances.Get(string(in.Address)); ok && !changes {
-			nics = have.NICs
+	isFound := map[string]bool{}
+	m.find = func(tenant string) {
+		if isFound[tenant] {
+			return
 		}
-		for _, group := range in.SecurityGroups {
-			if named[group] {
-				m.add(groupInStack{group, in.Address.Tenant()}, nics)
+		isFound[tenant] = true
+		blocks := stack.Of(desired.Spec.Instances, tenant)
+		for i := range blocks {
+			in := &blocks[i]
+			nics, changes := future[in.Address]
+			if have, ok := s.Instances.Get(string(in.Address)); ok && !changes {
+				nics = have.NICs
+			}
+			for _, group := range in.SecurityGroups {
+				if named()[group] {
+					m.add(groupInStack{group, tenant}, nics)
+				}
 			}
 		}
 	}
 	return m
+}
+
+// namedGroups returns the groups whose members a rule admits.
+func namedGroups(s *spec.Spec) map[spec.Address]bool {
+	named := map[spec.Address]bool{}
+	for i := range s.SecurityGroups {
+		for a := range s.SecurityGroups[i].RemoteGroups {
+			named[a] = true
+		}
+	}
+	return named
 }
 
 // SetsFilters reports whether the operation gives its instance the traffic filters of Build.
@@ -162,6 +180,8 @@ func subnetsFitting(r spec.SecurityRule, subnets []netip.Prefix) []netip.Prefix 
 
 func (m *Membership) subnetsOf(g groupInStack) []netip.Prefix {
 	if m.subnets[g] == nil && g.group != "" {
+		m.find(g.tenant)
+		m.find(g.group.Tenant())
 		ofOwner := m.members[groupInStack{g.group, g.group.Tenant()}]
 		m.subnets[g] = aggregateAddresses(slices.Concat(m.members[g], ofOwner))
 	}

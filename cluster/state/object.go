@@ -160,14 +160,9 @@ func (o *Operation) Subjects() [3]spec.Address {
 // InWork returns the addresses that open operations work on; see Operation.Subjects.
 func (st State) InWork() map[spec.Address]bool {
 	work := map[spec.Address]bool{}
-	if st.OpenOperations() == 0 {
-		return work
-	}
-	for _, op := range st.Operations.All() {
-		if !op.Phase.Final() {
-			for _, a := range op.Subjects() {
-				work[a] = a != ""
-			}
+	for op := range st.Open() {
+		for _, a := range op.Subjects() {
+			work[a] = a != ""
 		}
 	}
 	return work

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // QuotaUsage is how much of each resource the stacks use, by tenant name.
@@ -35,6 +36,14 @@ func (st State) QuotaUsage(planned []Operation) QuotaUsage {
 	return u
 }
 
+// QuotaUsageOf returns the usage of one stack, without counting other tenants. It is never nil.
+func (st State) QuotaUsageOf(tenant string) map[spec.Resource]int64 {
+	u := st.usageUnder(prefixOf(tenant), nil)
+	st.countTrash(u)
+	u.add(spec.Address(tenant+"/"), spec.QuotaInstances, 0)
+	return u[tenant]
+}
+
 // usageUnder counts all but the trash, for the stacks whose addresses begin with prefix.
 func (st State) usageUnder(prefix string, planned []Operation) QuotaUsage {
 	u := QuotaUsage{}
@@ -44,8 +53,8 @@ func (st State) usageUnder(prefix string, planned []Operation) QuotaUsage {
 		st.Desired = NewDesired(&spec.Spec{})
 	}
 	open := slices.Clip(planned)
-	for _, op := range st.Operations.All() {
-		if !op.Phase.Final() && (op.Build != nil || op.Volume != nil || op.Snapshot != nil) {
+	for op := range st.Open() {
+		if op.mayUseQuota() {
 			open = append(open, *op)
 		}
 	}
@@ -67,12 +76,21 @@ func (st State) usageUnder(prefix string, planned []Operation) QuotaUsage {
 // wantedUnder yields the instances of the spec whose addresses begin with prefix.
 func (st State) wantedUnder(prefix string) iter.Seq[*spec.Instance] {
 	return func(yield func(*spec.Instance) bool) {
-		for i := range st.Desired.Spec.Instances {
-			if in := &st.Desired.Spec.Instances[i]; strings.HasPrefix(string(in.Address), prefix) && !yield(in) {
+		blocks := blocksUnder(st.Desired.Spec.Instances, prefix)
+		for i := range blocks {
+			if !yield(&blocks[i]) {
 				return
 			}
 		}
 	}
+}
+
+// blocksUnder returns the blocks of the tenant with a prefix, or all if that is empty.
+func blocksUnder[T any, B spec.Block[T]](whole []T, prefix string) []T {
+	if prefix == "" {
+		return whole
+	}
+	return stack.Of[T, B](whole, strings.TrimSuffix(prefix, "/"))
 }
 
 func (st State) countInstances(u QuotaUsage, prefix string, open []Operation) {
@@ -118,10 +136,8 @@ func (st State) countInstances(u QuotaUsage, prefix string, open []Operation) {
 
 func (st State) countVolumes(u QuotaUsage, prefix string, open []Operation) {
 	sizes := map[spec.Address]int64{}
-	for _, v := range st.Desired.Spec.Volumes {
-		if strings.HasPrefix(string(v.Address), prefix) {
-			sizes[v.Address] = int64(v.Size)
-		}
+	for _, v := range blocksUnder(st.Desired.Spec.Volumes, prefix) {
+		sizes[v.Address] = int64(v.Size)
 	}
 	for _, v := range st.Volumes.Prefix(prefix) {
 		sizes[v.Address] = max(sizes[v.Address], v.Bytes>>20)
@@ -186,8 +202,8 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	for a, n := range snapshots {
 		u.add(a, spec.QuotaSnapshots, int64(n))
 	}
-	for _, v := range st.Desired.Spec.Volumes {
-		if b := v.Backup; b != nil && strings.HasPrefix(string(v.Address), prefix) {
+	for _, v := range blocksUnder(st.Desired.Spec.Volumes, prefix) {
+		if b := v.Backup; b != nil {
 			u.add(v.Address, spec.QuotaSnapshots, int64(b.Keep+b.KeepDaily+b.KeepWeekly+b.KeepMonthly))
 		}
 	}
@@ -299,6 +315,29 @@ func (t *transition) checkQuotas(before State) *Refusal {
 	}
 	return t.checkGrowth(before, "")
 }
+
+// checkQuotasOfWork is checkQuotas for an approval that only adds or withdraws operations. Those alone can then use
+// more, so it counts the stacks in which they make something.
+func (t *transition) checkQuotasOfWork(before State, ops []Operation) *Refusal {
+	checked := map[string]bool{}
+	for i := range ops {
+		op := &ops[i]
+		for _, a := range op.Subjects() {
+			if tenant := a.Tenant(); a != "" && op.mayUseQuota() && !checked[tenant] && t.HasQuotas() {
+				checked[tenant] = true
+				if refused := t.checkGrowth(before, prefixOf(tenant)); refused != nil {
+					return refused
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (o *Operation) mayUseQuota() bool { return o.Build != nil || o.Volume != nil || o.Snapshot != nil }
+
+// prefixOf returns a prefix that the addresses of a stack have.
+func prefixOf(tenant string) string { return strings.TrimPrefix(tenant+"/", "/") }
 
 // checkGrowth is checkQuotas for the stacks under a prefix. It counts twice only if a stack is beyond a limit.
 func (t *transition) checkGrowth(before State, prefix string) *Refusal {

@@ -45,7 +45,8 @@ func (t *transition) settle(c *Settle) *Refusal {
 		t.Objects = t.Objects.With(string(o.Address), &o)
 	}
 	if t.sweepObjects(c.Stack) || changesSpec {
-		t.Desired = t.desiredWithObjects(c.Stack)
+		whole, _ := t.withObjects(t.Whole(), c.Stack)
+		t.Desired = t.Desired.afterClientsEdit(whole)
 	}
 	t.previousSpec = t.Desired
 	for _, end := range c.Outcomes { // A size that was reverted may be asked for again from now on.

@@ -131,7 +131,7 @@ func (t *transition) putInForce(c *PutObjects, before State) *Refusal {
 	if refused := t.checkPuts(c, part); refused != nil {
 		return refused
 	}
-	t.previousSpec, t.Desired = t.Desired, NewDesired(whole)
+	t.previousSpec, t.Desired = t.Desired, t.Desired.afterClientsEdit(whole)
 	for _, p := range c.Puts {
 		t.syncInstance(p.Address)
 	}

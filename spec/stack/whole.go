@@ -3,6 +3,7 @@ package stack
 import (
 	"iter"
 	"slices"
+	"sort"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -154,6 +155,13 @@ func around[T any](all []T, tenant string, address func(*T) spec.Address) (ahead
 		end--
 	}
 	return all[:first], all[end:]
+}
+
+// Of returns those of the whole spec's instances, volumes or groups that are one stack's. They lie together.
+func Of[T any, B spec.Block[T]](whole []T, tenant string) []T {
+	stackAt := func(i int) string { return B(&whole[i]).Head().Address.Tenant() }
+	first := sort.Search(len(whole), func(i int) bool { return stackAt(i) >= tenant })
+	return whole[first:sort.Search(len(whole), func(i int) bool { return stackAt(i) > tenant })]
 }
 
 // addresses yields the addresses of all blocks, and those that moved and removed blocks name.
