@@ -52,10 +52,8 @@ func (v *View) ActionsOn(s *Server) (all []*Action) {
 		}
 	}
 	var ops []*state.Operation
-	for _, op := range v.State.Operations.All() {
-		if op.Instance == s.Address {
-			ops = append(ops, op)
-		}
+	for _, op := range v.OperationsOn(s.Address) {
+		ops = append(ops, op)
 	}
 	slices.SortFunc(ops, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
 	for _, op := range ops {

@@ -370,7 +370,7 @@ func (v *View) roomFor(l *Launch, in *spec.Instance) int {
 	if quota == nil {
 		return int(room)
 	}
-	size, used := v.State.Desired.SizeOf(in), v.State.QuotaUsage(nil)[v.Tenant]
+	size, used := v.State.Desired.SizeOf(in), v.usageOf(v.Tenant)
 	if l.boot() != nil {
 		size.DiskMiB = 0
 	}

@@ -48,7 +48,7 @@ func (v *View) AllPorts() []*Port { return v.ports(v.AllServers(), v.Tenants()..
 
 // portsOf returns the ports of a project that the caller may see.
 func (v *View) portsOf(tenant string) []*Port {
-	return v.ports(v.servers(func(t string) bool { return t == tenant }), tenant)
+	return v.ports(v.serversOf(v.entries(byProjectAge+tenant+keySep)), tenant)
 }
 
 // PortsOf returns the ports of a server, in the order of its interfaces.
@@ -58,8 +58,16 @@ func (v *View) PortsOf(s *Server) []*Port {
 
 // Port returns one of AllPorts by its id.
 func (v *View) Port(id string) (*Port, error) {
-	for _, p := range v.AllPorts() {
-		if p.ID == id {
+	servers, tenants := v.serversOf(v.entries(byPort+id+keySep)), v.Tenants()
+	for _, tenant := range tenants {
+		for o := range v.State.ObjectsOf(tenant, state.PortKind) {
+			if o.ID == id {
+				servers = v.serversOf(v.entries(byMAC + o.Attributes[attrMAC] + keySep))
+			}
+		}
+	}
+	for _, p := range v.ports(servers, tenants...) {
+		if p.ID == id && (v.IsAdmin() || p.Tenant == v.Tenant) {
 			return p, nil
 		}
 	}
@@ -365,20 +373,18 @@ func (v *View) DeletePort(ctx context.Context, id string) error {
 
 // NICOfPort returns the element of Launch.NICs that gives a server the port with an id.
 func (v *View) NICOfPort(id string) (spec.NIC, error) {
-	for _, p := range v.portsOf(v.Tenant) {
-		switch {
-		case p.ID != id:
-		case p.Server != nil:
-			return spec.NIC{}, Errorf(Conflict, "Port %s is still in use.", id).Because(InUse)
-		case p.Down:
-			return spec.NIC{}, Errorf(Conflict, "Port %s is disabled: set its admin_state_up first.", id)
-		case v.State.Desired.Index.Networks[p.Network] == nil:
-			return spec.NIC{}, Errorf(Invalid, "The network of port %s is gone.", id)
-		default:
-			return p.applyToBlock(spec.NIC{Network: p.Network, FixedIP: p.IP, MAC: p.MAC}), nil
-		}
+	switch p, err := v.Port(id); {
+	case err != nil || p.Tenant != v.Tenant:
+		return spec.NIC{}, Missing("Port", id)
+	case p.Server != nil:
+		return spec.NIC{}, Errorf(Conflict, "Port %s is still in use.", id).Because(InUse)
+	case p.Down:
+		return spec.NIC{}, Errorf(Conflict, "Port %s is disabled: set its admin_state_up first.", id)
+	case v.State.Desired.Index.Networks[p.Network] == nil:
+		return spec.NIC{}, Errorf(Invalid, "The network of port %s is gone.", id)
+	default:
+		return p.applyToBlock(spec.NIC{Network: p.Network, FixedIP: p.IP, MAC: p.MAC}), nil
 	}
-	return spec.NIC{}, Missing("Port", id)
 }
 
 // groupsOfLaunch returns the groups of new servers. As in Nova a port brings its own, and the launch names those of the

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Unlimited is the limit of a resource that has none.
@@ -54,14 +55,39 @@ func (q Quota) Limit(r spec.Resource) int64 {
 // state.
 func (v *View) QuotaOf(tenant string) Quota {
 	q := v.limitsOf(v.ProjectOf(tenant))
-	maps.Copy(q.Used, v.State.QuotaUsage(nil)[tenant])
-	q.Used[state.QuotaKeypairs] = countOwn(ofAllProjects(v, v.Spec().Keypairs), tenant)
-	q.Used[state.QuotaGroups] = countOwn(ofAllProjects(v, v.Spec().Groups), tenant)
+	maps.Copy(q.Used, v.usageOf(tenant))
 	return q
 }
 
-func countOwn[T any](all Items[T], tenant string) int64 {
-	return int64(len(slices.DeleteFunc(all, func(i Item[T]) bool { return i.Address.Tenant() != tenant })))
+// countedUsage is the usage of a project in one version of the record.
+type countedUsage struct {
+	index  uint64
+	tenant string
+	used   map[spec.Resource]int64
+}
+
+// usageOf returns the usage of a project, which the caller must not change. Counting costs as much as the project is
+// large, and a dashboard asks several services for it at once, so the last count is kept.
+func (v *View) usageOf(tenant string) map[spec.Resource]int64 {
+	if last := v.usage.Load(); last != nil && last.index == v.State.Index && last.tenant == tenant {
+		return last.used
+	}
+	used := v.State.QuotaUsageOf(tenant)
+	used[state.QuotaKeypairs] = countOwn(v, v.Spec().Keypairs, tenant)
+	used[state.QuotaGroups] = countOwn(v, v.Spec().Groups, tenant)
+	v.usage.Store(&countedUsage{v.State.Index, tenant, used})
+	return used
+}
+
+// countOwn counts the blocks of a project that are not deleted.
+func countOwn[T any, B spec.Block[T]](v *View, blocks []T, tenant string) (n int64) {
+	blocks = stack.Of[T, B](blocks, tenant)
+	for i := range blocks {
+		if o, ok := v.State.Objects.Get(string(B(&blocks[i]).Head().Address)); !ok || !o.Deleted {
+			n++
+		}
+	}
+	return n
 }
 
 // SetQuota changes limits of a tenant's project. A limit below what is in use needs force.

@@ -2,8 +2,6 @@ package cloud
 
 import (
 	"cmp"
-	"iter"
-	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -82,92 +80,42 @@ func (s *Server) Image() spec.Address {
 func (s *Server) Block() *spec.Instance { return cmp.Or(s.Want, &spec.Instance{}) }
 
 // Servers returns the servers of the project, the newest first.
-func (v *View) Servers() []*Server {
-	return v.servers(func(tenant string) bool { return tenant == v.Tenant })
-}
+func (v *View) Servers() []*Server { return v.serversOf(v.Entries()) }
 
 // AllServers returns the servers of all projects that the caller may see, the newest first.
-func (v *View) AllServers() []*Server {
-	return v.servers(func(tenant string) bool { return tenant == v.Tenant || v.IsAdmin() })
-}
-
-func (v *View) servers(of func(tenant string) bool) (all []*Server) {
-	seen := map[spec.Address]bool{}
-	for a := range v.instanceAddresses() {
-		if !of(a.Tenant()) || seen[a] {
-			continue
-		}
-		seen[a] = true
-		if s := v.ServerAt(a); s != nil {
-			all = append(all, s)
-		}
-	}
-	slices.SortFunc(all, func(a, b *Server) int {
-		return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(b.Address, a.Address))
-	})
-	return all
-}
-
-// instanceAddresses yields the address of everything that may be a server, most of them several times.
-func (v *View) instanceAddresses() iter.Seq[spec.Address] {
-	return func(yield func(spec.Address) bool) {
-		for _, o := range v.State.Objects.All() {
-			if o.Block.Instance != nil && !yield(o.Address) {
-				return
-			}
-		}
-		for _, in := range v.State.Instances.All() {
-			if !yield(in.Address) {
-				return
-			}
-		}
-		for _, s := range v.State.Shelved.All() {
-			if !yield(s.Instance.Address) {
-				return
-			}
-		}
-		for i := range v.Spec().Instances {
-			if !yield(v.Spec().Instances[i].Address) {
-				return
-			}
-		}
-	}
-}
+func (v *View) AllServers() []*Server { return v.serversOf(v.AllEntries()) }
 
 // Server returns the server with an id.
 func (v *View) Server(id string) (*Server, error) {
-	if s := v.FindServer(func(other string) bool { return other == id }); s != nil {
+	if s := v.FindServer(id + keySep); s != nil {
 		return s, nil
 	}
 	return nil, Missing("Instance", id)
 }
 
-// FindServer returns a server within the caller's reach whose id matches, or nil.
-func (v *View) FindServer(matches func(id string) bool) *Server {
-	for o := range v.State.ObjectsOf(v.Tenant, "instance") { // the usual case, without a look-up for each
-		if matches(o.ID) {
-			return v.ServerAt(o.Address)
+// FindServer returns a server within the caller's reach whose id has a prefix, or nil. It prefers the project's own.
+func (v *View) FindServer(prefix string) (found *Server) {
+	for e := range v.entries(byID + prefix) {
+		if e.Address.Tenant() == v.Tenant {
+			return v.ServerAt(e.Address)
+		} else if found == nil && v.Reaches(e.Address) {
+			found = v.ServerAt(e.Address)
 		}
 	}
-	searched := v.State.OwnedByAPI(v.Tenant)
-	for _, in := range v.State.Instances.All() {
-		if matches(in.UUID) && v.Reaches(in.Address) {
-			return v.ServerAt(in.Address)
-		}
-	}
-	if searched && !v.IsAdmin() {
-		return nil
-	}
-	for a := range v.instanceAddresses() {
-		if v.Reaches(a) && matches(v.IDOf(a)) {
-			return v.ServerAt(a)
-		}
-	}
-	return nil
+	return found
 }
 
 // ServerAt returns the server at an address, whoever may see it, or nil.
 func (v *View) ServerAt(a spec.Address) *Server {
+	s := v.identify(a)
+	if s != nil {
+		v.setStatus(s)
+	}
+	return s
+}
+
+// identify is ServerAt without the status.
+func (v *View) identify(a spec.Address) *Server {
 	s := &Server{Address: a, ID: v.IDOf(a), Want: v.State.Desired.Index.Instances[a]}
 	s.Object, _ = v.State.Objects.Get(string(a))
 	s.showsPassword = s.Object != nil && v.Caller.Role.Includes(state.Operator)
@@ -192,6 +140,5 @@ func (v *View) ServerAt(a spec.Address) *Server {
 	if s.Created.IsZero() {
 		s.Created = v.appliedAt(a.Tenant())
 	}
-	v.setStatus(s)
 	return s
 }

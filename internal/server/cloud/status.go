@@ -179,18 +179,14 @@ var statesOfDomains = map[observed.Power]spec.Power{
 const recentEnd = 5 * time.Minute
 
 // operationOn returns the first open operation on an instance, or else the last one that has ended lately, or nil.
-func (v *View) operationOn(a spec.Address) *state.Operation {
-	if v.recent == nil {
-		v.recent = map[spec.Address]*state.Operation{}
-		since := v.State.Time.Add(-recentEnd)
-		for _, op := range v.State.Operations.All() {
-			if op.Instance != "" && (!op.Phase.Final() || op.Ended.After(since)) &&
-				precedes(op, v.recent[op.Instance]) {
-				v.recent[op.Instance] = op
-			}
+func (v *View) operationOn(a spec.Address) (found *state.Operation) {
+	since := v.State.Time.Add(-recentEnd)
+	for _, op := range v.OperationsOn(a) {
+		if (!op.Phase.Final() || op.Ended.After(since)) && precedes(op, found) {
+			found = op
 		}
 	}
-	return v.recent[a]
+	return found
 }
 
 // precedes orders operations for operationOn. other may be nil.

@@ -70,7 +70,10 @@ func TestPowerAndTask(t *testing.T) {
 		}
 		v := &View{
 			Observed: &observed.Fleet{Hosts: map[spec.Address]*observed.Host{"host.a": host}},
-			recent:   map[spec.Address]*op{"instance.a": c.op},
+		}
+		if c.op != nil {
+			c.op.Instance = "instance.a"
+			v.State.Operations = v.State.Operations.With(c.op.ID, c.op)
 		}
 		s := &Server{
 			Address: "instance.a", Object: &state.Object{Change: c.change},

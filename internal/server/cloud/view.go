@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/google/uuid"
 
@@ -32,7 +33,9 @@ type Cloud struct {
 	ImageReader ImageReader
 	Downloads   *disk.Tenants // may be nil
 
-	turns [64]sync.Mutex // see editInTurn
+	turns  [64]sync.Mutex // see editInTurn
+	shared sharedLookups
+	usage  atomic.Pointer[countedUsage]
 }
 
 // Opener opens secrets sealed with the servers' key.
@@ -66,7 +69,7 @@ type View struct {
 	State    state.State
 	Observed *observed.Fleet // never nil
 
-	recent   map[spec.Address]*state.Operation // see operationOn
+	tables   *lookups
 	heads    map[string]uint64
 	prefixed map[spec.Address]bool // see qualify
 }
@@ -102,7 +105,7 @@ const adminProject = "admin"
 
 // Refresh moves the view to the newest version of the record.
 func (v *View) Refresh() {
-	v.State, v.Observed, v.recent, v.heads = v.Record.State(), v.Controller.LastObservation(), nil, nil
+	v.State, v.Observed, v.tables, v.heads = v.Record.State(), v.Controller.LastObservation(), nil, nil
 	v.prefixed = nil
 	if v.Observed == nil {
 		v.Observed = &observed.Fleet{}

@@ -8,8 +8,14 @@ import (
 
 // filter passes an item if one of its texts matches one of the filter's values.
 type filter struct {
+	name   string
 	texts  func(fields) []string
 	values *regexp.Regexp
+	prefix string // of every text that matches
+}
+
+func (f filter) passes(text string) bool {
+	return strings.HasPrefix(text, f.prefix) && f.values.MatchString(text)
 }
 
 // filters pass an item if each of them does.
@@ -17,7 +23,7 @@ type filters []filter
 
 func (all filters) match(item fields) bool {
 	return !slices.ContainsFunc(all, func(f filter) bool {
-		return !slices.ContainsFunc(f.texts(item), f.values.MatchString)
+		return !slices.ContainsFunc(f.texts(item), f.passes)
 	})
 }
 
@@ -26,7 +32,7 @@ func parseFilters(p params, paths map[string]string) (all filters, err error) {
 	total := 0
 	for _, given := range p.structs("Filter") {
 		name, values := given.get("Name"), given.list("Value")
-		f := filter{texts: textsFor(name, paths)}
+		f := filter{name: name, texts: textsFor(name, paths)}
 		total += len(values)
 		switch {
 		case f.texts == nil:
@@ -42,6 +48,7 @@ func parseFilters(p params, paths map[string]string) (all filters, err error) {
 		if err != nil {
 			return nil, fail("InvalidParameterValue", "The values of the filter '%.80s' are invalid", name)
 		}
+		f.prefix, _ = f.values.LiteralPrefix()
 		all = append(all, f)
 	}
 	return all, nil

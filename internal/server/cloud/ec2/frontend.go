@@ -19,13 +19,16 @@ const maxBody = 256 << 10
 // Frontend implements api.Frontend.
 type Frontend struct {
 	cloud   *cloud.Cloud
+	dry     *cloud.Cloud // for dry runs
 	actions actions
 	// turns keeps requests apart that would make the same thing twice. Only the leader serves, so a lock is enough.
 	turns [64]sync.Mutex
 }
 
 // New returns the frontend of a cloud.
-func New(c *cloud.Cloud) *Frontend { return &Frontend{cloud: c, actions: allActions()} }
+func New(c *cloud.Cloud) *Frontend {
+	return &Frontend{cloud: c, dry: withoutEffect(c), actions: allActions()}
+}
 
 // request is one authenticated request.
 type request struct {
@@ -130,7 +133,7 @@ func (r *request) perform(ctx context.Context, name string) (fields, error) {
 	if !r.flag("DryRun") {
 		return a.do(r, ctx)
 	}
-	r.View.Cloud = withoutEffect(r.View.Cloud)
+	r.View.Cloud = r.frontend.dry
 	if _, err := a.do(r, ctx); err != nil && !errors.Is(err, errDryRun) {
 		return nil, err
 	}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -118,7 +120,7 @@ func architecture(arch string) string {
 func (r *request) instance(id string) (instance, error) {
 	if digits, ok := strings.CutPrefix(id, instances.prefix); ok && len(digits) == idDigits {
 		begin := digits[:8] + "-" + digits[8:12] + "-" + digits[12:16] + "-" + digits[16:]
-		s := r.FindServer(func(uuid string) bool { return strings.HasPrefix(uuid, begin) })
+		s := r.FindServer(begin)
 		if s != nil && s.Address.Tenant() == r.Tenant {
 			return instance{id: id, server: s}, nil
 		}
@@ -158,17 +160,59 @@ func (r *request) namedInstances() (named []instance, err error) {
 	return named, nil
 }
 
-// someInstances is namedInstances, or all of the account if the request names none.
-func (r *request) someInstances() (all []instance, err error) {
+// someInstances is namedInstances. If the request names none, it returns those of some entries, and the terminated ones.
+func (r *request) someInstances(entries iter.Seq[*cloud.Entry]) (all []instance, err error) {
 	if all, err = r.namedInstances(); len(all) > 0 || err != nil {
 		return all, err
 	}
-	live := map[string]bool{}
-	for _, s := range r.Servers() {
-		id := instances.id(s.ID)
-		all, live[id] = append(all, instance{id: id, server: s}), true
+	for e := range entries {
+		all = append(all, instance{id: instances.id(e.ID), server: r.ServerAt(e.Address)})
 	}
-	return append(all, slices.DeleteFunc(r.allRemembered(), func(in instance) bool { return live[in.id] })...), nil
+	return append(all, slices.DeleteFunc(r.allRemembered(), func(in instance) bool {
+		now, _ := r.instance(in.id)
+		return now.server != nil
+	})...), nil
+}
+
+// candidates yields the servers that DescribeInstances may show, judging by what their entries say. It leaves mistakes
+// in the request to page.
+func (r *request) candidates(yield func(*cloud.Entry) bool) {
+	filters, _ := parseFilters(r.params, instanceListing.filters)
+	entries := r.Entries()
+	if len(filters) == 0 {
+		entries = slices.Values(r.aroundPage(slices.Collect(entries)))
+	}
+	for e := range entries {
+		if !slices.ContainsFunc(filters, func(f filter) bool { return f.rulesOut(e) }) && !yield(e) {
+			return
+		}
+	}
+}
+
+// rulesOut reports whether a server's id or name shows that it doesn't pass the filter.
+func (f filter) rulesOut(e *cloud.Entry) bool {
+	switch f.name {
+	case "instance-id":
+		return !f.passes(instances.id(e.ID))
+	case "tag:" + nameTag: // Without a name, the tag may be among the metadata.
+		return !f.passes(e.Name) && e.Name != "" && !strings.HasPrefix(e.Name, instances.prefix)
+	}
+	return false
+}
+
+// aroundPage returns the entries of the requested page and of the first row after it, and those that were launched at
+// the same time as one of these.
+func (r *request) aroundPage(all []*cloud.Entry) []*cloud.Entry {
+	size, after, _ := r.paging(instanceListing, len(all))
+	after, _, _ = strings.Cut(after, " ")
+	slices.Reverse(all)
+	launched := func(i int) string { return textOf(all[i].Created) }
+	first := sort.Search(len(all), func(i int) bool { return launched(i) >= after })
+	end := sort.Search(len(all), func(i int) bool { return launched(i) > after }) + size + 1
+	for end < len(all) && launched(end) == launched(end-1) {
+		end++
+	}
+	return all[first:min(end, len(all))]
 }
 
 var instanceListing = listing{kind: instances, set: "reservationSet", ids: "InstanceId", filters: map[string]string{
@@ -204,7 +248,7 @@ var instanceListing = listing{kind: instances, set: "reservationSet", ids: "Inst
 const ofReservation = 4
 
 func (r *request) describeInstances(ctx context.Context) (fields, error) {
-	all, err := r.someInstances()
+	all, err := r.someInstances(r.candidates)
 	if err != nil {
 		return nil, err
 	}
@@ -282,7 +326,7 @@ var statusListing = listing{kind: instances, set: "instanceStatusSet", filters: 
 
 // describeInstanceStatus says whether the hosts answer. Nothing here probes a guest's network.
 func (r *request) describeInstanceStatus(ctx context.Context) (fields, error) {
-	all, err := r.someInstances()
+	all, err := r.someInstances(r.Entries())
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -24,10 +25,10 @@ type move struct {
 	next   state.Action // of the server's next move or revert, if it has had one
 }
 
-// movesOf returns the moves of existing servers that the record still has, the newest first.
-func movesOf(v *cloud.View) (all []move) {
+// movesOf returns the moves of existing servers among some operations, the newest first.
+func movesOf(v *cloud.View, among iter.Seq2[string, *state.Operation]) (all []move) {
 	var ops []*state.Operation
-	for _, op := range v.State.Operations.All() {
+	for _, op := range among {
 		if op.Action == state.Migrate || op.Action == state.Resize || op.Action == state.Revert {
 			ops = append(ops, op)
 		}
@@ -127,7 +128,7 @@ func (m move) matches(r *rest.Request) bool {
 }
 
 func listFleetMigrations(r *rest.Request) error {
-	all := slices.DeleteFunc(movesOf(r.View), func(m move) bool { return !m.matches(r) })
+	all := slices.DeleteFunc(movesOf(r.View, r.View.State.Operations.All()), func(m move) bool { return !m.matches(r) })
 	for name, outside := range map[string]func(time.Time, time.Time) bool{
 		"changes-since": time.Time.Before, "changes-before": time.Time.After,
 	} {

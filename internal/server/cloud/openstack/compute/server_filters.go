@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -56,7 +57,8 @@ var notFilters = []string{"limit", "marker", "sort_key", "sort_dir", "all_tenant
 
 type serverTest func(*cloud.Server) bool
 
-// selectServers returns the servers that a list's query asks for, in its order.
+// selectServers returns the servers that a list's query asks for, in its order. It may leave out those that precede
+// the marker, or follow the page.
 func selectServers(r *rest.Request) ([]*cloud.Server, error) {
 	query := r.URL.Query()
 	if err := checkServerQuery(r); err != nil {
@@ -72,19 +74,41 @@ func selectServers(r *rest.Request) ([]*cloud.Server, error) {
 			tests = append(tests, test)
 		}
 	}
-	list := r.View.Servers
+	list := r.View.Entries()
 	if r.Flag("all_tenants") || r.Flag("all_projects") {
 		if err := r.View.RequireAdmin("list the servers of all projects"); err != nil {
 			return nil, err
 		}
-		list = r.View.AllServers
+		list = r.View.AllEntries()
 	}
 	if err := r.Exchange.Reserve(r.Context(), int64(len(r.View.Spec().Instances))*costOfServer); err != nil {
 		return nil, err
 	}
-	all := slices.DeleteFunc(list(), func(s *cloud.Server) bool {
-		return slices.ContainsFunc(tests, func(test serverTest) bool { return !test(s) })
-	})
+	marker, most := "", math.MaxInt
+	if !query.Has("sort_key") && !query.Has("sort_dir") { // The entries are in order.
+		marker, most = query.Get("marker"), 1+rest.MaxPage
+		if limit, err := strconv.Atoi(query.Get("limit")); err == nil && limit > 0 {
+			most = 1 + min(limit, rest.MaxPage)
+		}
+	}
+	isNamed := func(string) bool { return true }
+	if names := slices.Concat(query["display_name"], query["name"]); len(names) > 0 {
+		isNamed = matcherOf(names[len(names)-1])
+	}
+	var all []*cloud.Server
+	for e := range list {
+		if marker != "" && e.ID != marker || !isNamed(e.Name) {
+			continue
+		}
+		marker = ""
+		s := r.View.ServerAt(e.Address)
+		if !slices.ContainsFunc(tests, func(test serverTest) bool { return !test(s) }) {
+			all = append(all, s)
+		}
+		if len(all) == most {
+			break
+		}
+	}
 	return all, sortServers(r, all, query["sort_key"], query["sort_dir"])
 }
 
@@ -159,21 +183,30 @@ func regexpTest(r *rest.Request, key, pattern string) (serverTest, error) {
 	if len(pattern) > maxPattern {
 		return nil, invalidField(key, "it is too long")
 	}
-	re, err := regexp.Compile(pattern)
-	if err != nil { // Clients look names up with this, and a name such as "a(b" is no expression.
-		re = regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(pattern, "?")))
-	}
+	matches := matcherOf(pattern)
 	return func(s *cloud.Server) bool {
 		if text := serverTexts[key]; text != nil {
-			return text(r, s) == pattern || re.MatchString(text(r, s))
+			return matches(text(r, s))
 		}
 		for _, addresses := range showAddresses(r, s) {
-			if slices.ContainsFunc(addresses, func(a rest.Object) bool { return re.MatchString(a["addr"].(string)) }) {
+			if slices.ContainsFunc(addresses, func(a rest.Object) bool { return matches(a["addr"].(string)) }) {
 				return true
 			}
 		}
 		return false
 	}, nil
+}
+
+// matcherOf returns a test for the texts that equal a pattern, or match it as a regular expression.
+func matcherOf(pattern string) func(string) bool {
+	re, err := regexp.Compile(pattern)
+	if err != nil { // Clients look names up with this, and a name such as "a(b" is no expression.
+		re = regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(pattern, "?")))
+	}
+	literal, _ := re.LiteralPrefix() // Looking for it is several times as fast.
+	return func(text string) bool {
+		return text == pattern || strings.Contains(text, literal) && re.MatchString(text)
+	}
 }
 
 // tagTest returns the test for tags, tags-any, not-tags or not-tags-any.

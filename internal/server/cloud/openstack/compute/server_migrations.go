@@ -28,8 +28,8 @@ func addServerMigrationRoutes(s *rest.Service) {
 
 // liveMovesOf returns the live migrations of a server that wait or run.
 func liveMovesOf(r *rest.Request, s *cloud.Server) []move {
-	return slices.DeleteFunc(movesOf(r.View), func(m move) bool {
-		return m.Instance != s.Address || m.Kind != state.Live || m.Phase.Final()
+	return slices.DeleteFunc(movesOf(r.View, r.View.OperationsOn(s.Address)), func(m move) bool {
+		return m.Kind != state.Live || m.Phase.Final()
 	})
 }
 

@@ -12,12 +12,32 @@ import (
 )
 
 var ports = resource{name: "port", all: func(r *rest.Request) ([]rest.Object, error) {
-	ids, devices := r.URL.Query()["id"], r.URL.Query()["device_id"]
-	return showAll(r, slices.DeleteFunc(r.View.AllPorts(), func(p *cloud.Port) bool {
-		return ids != nil && !slices.Contains(ids, p.ID) ||
-			devices != nil && p.Server != nil && !slices.Contains(devices, p.Server.ID)
-	}), showPort)
+	return showAll(r, portsNamed(r.View, r.URL.Query()["id"], r.URL.Query()["device_id"]), showPort)
 }}
+
+// portsNamed returns the ports with the ids, or else those of the servers, or else all.
+func portsNamed(v *cloud.View, ids, servers []string) (all []*cloud.Port) {
+	distinct := func(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+	switch {
+	case ids != nil:
+		for _, id := range distinct(ids) {
+			if p, err := v.Port(id); err == nil {
+				all = append(all, p)
+			}
+		}
+	case servers != nil && !slices.Contains(servers, ""):
+		for _, id := range distinct(servers) {
+			if s, err := v.Server(id); err == nil {
+				all = append(all, v.PortsOf(s)...)
+			}
+		}
+	default:
+		return slices.DeleteFunc(v.AllPorts(), func(p *cloud.Port) bool {
+			return servers != nil && p.Server != nil && !slices.Contains(servers, p.Server.ID)
+		})
+	}
+	return all
+}
 
 func addPortRoutes(s *rest.Service) {
 	s.Handle("POST /v2.0/ports", create(ports, (*newPort).parse, (*cloud.View).CreatePorts))
