@@ -71,12 +71,17 @@ var urgency = map[state.Phase]int{state.Running: 3, state.Revoking: 3, state.Fai
 // what people did: upkeep that isn't running keeps its rank for a quarter of the places, and the rest of it gets only
 // those that are left.
 func selectUrgent(all []*state.Operation, limit int) []*state.Operation {
+	isPeoples := func(o *state.Operation) bool {
+		return !o.IsUpkeep() || o.Phase == state.Running || o.Phase == state.Revoking
+	}
+	all = append(mostUrgent(all, limit, isPeoples),
+		mostUrgent(all, limit, func(o *state.Operation) bool { return !isPeoples(o) })...)
 	slices.SortFunc(all, compareUrgency)
 	var first, last []*state.Operation
 	share := (limit + 3) / 4
 	for _, o := range all {
 		switch {
-		case !o.IsUpkeep(), o.Phase == state.Running, o.Phase == state.Revoking:
+		case isPeoples(o):
 			first = append(first, o)
 		case share > 0:
 			first, share = append(first, o), share-1
@@ -85,6 +90,22 @@ func selectUrgent(all []*state.Operation, limit int) []*state.Operation {
 		}
 	}
 	return append(first, last...)[:limit]
+}
+
+// mostUrgent returns the n most urgent operations of a kind, and maybe some more. The page asks whenever an operation
+// begins or ends, so it doesn't sort a whole day's.
+func mostUrgent(all []*state.Operation, n int, isOfKind func(*state.Operation) bool) (found []*state.Operation) {
+	var least *state.Operation
+	for _, o := range all {
+		if !isOfKind(o) || least != nil && compareUrgency(o, least) > 0 {
+			continue
+		}
+		if found = append(found, o); len(found) == 2*n {
+			slices.SortFunc(found, compareUrgency)
+			found, least = found[:n], found[n-1]
+		}
+	}
+	return found
 }
 
 func compareUrgency(a, b *state.Operation) int {
