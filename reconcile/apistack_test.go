@@ -27,6 +27,7 @@ type clientFleet struct {
 	stopLoops func()
 	requests  int
 	labels    *rand.ChaCha8
+	cloud     *cloud.Cloud
 	wentBack  map[string]bool // servers whose clients asked for an older or empty root disk
 }
 
@@ -54,8 +55,10 @@ func (f *clientFleet) crash() { f.stopLoops(); f.kill() }
 
 func (f *clientFleet) view() *cloud.View {
 	f.requests++
-	v, err := (&cloud.Cloud{Record: f.rec, Controller: f.c, Random: f.labels}).View(
-		auth.Caller{Kind: auth.Local, Role: state.Admin}, "shop", fmt.Sprint("client-", f.requests))
+	if f.cloud == nil || f.cloud.Controller != cloud.Controller(f.c) {
+		f.cloud = &cloud.Cloud{Record: f.rec, Controller: f.c, Random: f.labels}
+	}
+	v, err := f.cloud.View(auth.Caller{Kind: auth.Local, Role: state.Admin}, "shop", fmt.Sprint("client-", f.requests))
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -17,12 +17,14 @@ import (
 func (l *loop) advance(ctx context.Context, tenant string, objects []*state.Object) error {
 	slices.SortFunc(objects, func(a, b *state.Object) int { return cmp.Compare(a.Address, b.Address) })
 	st := l.Record.State()
-	var failed []state.Outcome
+	var ended []state.Outcome
 	var asking, others []*state.Object
 	for _, o := range objects {
 		switch fault := failureOf(st, o); {
 		case fault != nil:
-			failed = append(failed, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
+			ended = append(ended, state.Outcome{Address: o.Address, Version: o.Version, Fault: fault})
+		case isTerminated(st, o):
+			ended = append(ended, state.Outcome{Address: o.Address, Version: o.Version})
 		case o.Change.Ask != "":
 			asking = append(asking, o)
 		default:
@@ -34,7 +36,7 @@ func (l *loop) advance(ctx context.Context, tenant string, objects []*state.Obje
 		asks = append(asks, plan.Ask{Action: plan.AskAction(o.Change.Ask), Instance: o.Address})
 	}
 	return errors.Join(
-		l.settle(ctx, tenant, failed),
+		l.settle(ctx, tenant, ended),
 		l.plan(ctx, others, plan.Options{Tenant: tenant}),
 		l.plan(ctx, asking, plan.Options{Tenant: tenant, Asks: asks}),
 	)
@@ -45,7 +47,8 @@ func (l *loop) plan(ctx context.Context, batch []*state.Object, opts plan.Option
 	if len(batch) == 0 {
 		return nil
 	}
-	opts.AllowPartial, opts.CutsPower, opts.Hold = true, true, holdsFor(l.Record.State(), opts.Tenant, batch)
+	opts.AllowPartial, opts.CutsPower = true, true
+	opts.About, opts.Hold = scopeOf(l.Record.State(), opts.Tenant, batch)
 	p, err := l.Carry(ctx, opts, tagWithRequests)
 	if err != nil {
 		return err
@@ -78,12 +81,13 @@ func (l *loop) settle(ctx context.Context, tenant string, outcomes []state.Outco
 // outcomesAtOnce keeps a log entry small, even if every outcome explains a fault.
 const outcomesAtOnce = 200
 
-// holdsFor returns the addresses that a plan for the batch must leave alone: all other instances, and the changes of
-// others. An instance takes part if the batch has its volume, its snapshot or one of its security groups.
-func holdsFor(st state.State, tenant string, batch []*state.Object) (hold []spec.Address) {
+// scopeOf returns the addresses that a plan for the batch is about, and those that it must leave alone: all other
+// instances, and the changes of others. An instance takes part if the batch has its volume, its snapshot or one of its
+// security groups.
+func scopeOf(st state.State, tenant string, batch []*state.Object) (about, hold []spec.Address) {
 	inBatch, related := map[spec.Address]bool{}, map[spec.Address]bool{}
 	for _, o := range batch {
-		inBatch[o.Address] = true
+		inBatch[o.Address], about = true, append(about, o.Address)
 		if v, ok := st.Volumes.Get(string(o.Address)); ok {
 			related[v.Instance] = true
 		}
@@ -106,11 +110,12 @@ func holdsFor(st state.State, tenant string, batch []*state.Object) (hold []spec
 		case in == nil && (o.Change == nil || related[o.Address]):
 		case in != nil && o.Change == nil && (related[o.Address] ||
 			slices.ContainsFunc(in.SecurityGroups, func(g spec.Address) bool { return inBatch[g] })):
+			about = append(about, o.Address)
 		default:
 			hold = append(hold, o.Address)
 		}
 	}
-	return hold
+	return about, hold
 }
 
 // tagWithRequests gives each operation the id of the client's request, which then leads to the calls on the host.

@@ -36,6 +36,14 @@ func failureOf(st state.State, o *state.Object) (fault *state.Fault) {
 	return fault
 }
 
+// isTerminated reports whether the deletion of a server is complete, which needs no plan and no host.
+func isTerminated(st state.State, o *state.Object) bool {
+	return o.Deleted && !st.Exists(o.Address) && slices.ContainsFunc(o.Change.Operations, func(id string) bool {
+		op, ok := st.Operations.Get(id)
+		return ok && op.Action == state.Terminate && op.Instance == o.Address && op.Phase == state.Done
+	})
+}
+
 // judge returns the outcomes of the changes that a plan refuses or finds complete.
 func judge(p Planned, batch []*state.Object) (outcomes []state.Outcome) {
 	planned, refusals := p.State.InWork(), refusalsOf(p.Plan)

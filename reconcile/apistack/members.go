@@ -57,7 +57,7 @@ func (l *loop) refreshMembers(ctx context.Context) (next time.Time) {
 	}
 	for _, tenant := range slices.Sorted(maps.Keys(due)) {
 		opts := plan.Options{Tenant: tenant, AllowPartial: true}
-		opts.Hold = holdsFor(l.Record.State(), tenant, due[tenant])
+		opts.About, opts.Hold = scopeOf(l.Record.State(), tenant, due[tenant])
 		if _, err := l.Carry(ctx, opts, tagWithRequests); err != nil && ctx.Err() == nil {
 			l.Log.Warn("can't update the members of security groups", "stack", tenant, "error", err)
 		}
