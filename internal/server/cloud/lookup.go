@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"slices"
@@ -17,7 +18,7 @@ type Entry struct {
 	ID, Name string
 	Created  time.Time
 
-	keys []string // in lookups.servers
+	keys []string // in lookups.servers; that of its age is the first
 }
 
 // lookups are tables by which a request finds a server and its operations without a walk over the record. They are
@@ -35,6 +36,7 @@ const (
 	byID         = "i" // and address
 	byPort       = "p" // the id that a NIC has unless a client has made its port
 	byMAC        = "m" // and address
+	byName       = "n" // within its project, and address
 	byAge        = "a"
 	byProjectAge = "t"
 )
@@ -80,7 +82,7 @@ func (v *View) followServers(last *lookups) state.Map[*Entry] {
 		for a := range changedAddresses(&last.of, &v.State) {
 			old, _ := last.servers.Get(byAddress + string(a))
 			now := v.entryAt(a)
-			if old != nil && now != nil && old.Name == now.Name && slices.Equal(old.keys, now.keys) {
+			if old != nil && now != nil && slices.Equal(old.keys, now.keys) {
 				continue
 			}
 			for i := 0; old != nil && i < len(old.keys); i++ {
@@ -130,8 +132,10 @@ func (v *View) entryAt(a spec.Address) *Entry {
 	if s == nil {
 		return nil
 	}
-	age, own := ageKey(s), keySep+string(a)
-	keys := []string{byAddress + string(a), byID + s.ID + own, byAge + age, byProjectAge + a.Tenant() + keySep + age}
+	age, project, own := ageKey(s), a.Tenant()+keySep, keySep+string(a)
+	keys := []string{
+		byAge + age, byProjectAge + project + age, byAddress + string(a), byID + s.ID + own, byName + project + s.Name + own,
+	}
 	if s.Have != nil && s.Have.UUID != s.ID {
 		keys = append(keys, byID+s.Have.UUID+own)
 	}
@@ -164,6 +168,16 @@ func (v *View) entries(prefix string) iter.Seq[*Entry] {
 
 // Entries yields those of Servers, in that order.
 func (v *View) Entries() iter.Seq[*Entry] { return v.entries(byProjectAge + v.Tenant + keySep) }
+
+// EntriesNamed yields those of Entries whose names begin with one of the prefixes. The empty one stands for no name.
+func (v *View) EntriesNamed(prefixes ...string) iter.Seq[*Entry] {
+	var found []*Entry
+	for _, prefix := range prefixes {
+		found = slices.AppendSeq(found, v.entries(byName+v.Tenant+keySep+cmp.Or(prefix, keySep)))
+	}
+	slices.SortFunc(found, func(a, b *Entry) int { return cmp.Compare(a.keys[0], b.keys[0]) })
+	return slices.Values(slices.Compact(found))
+}
 
 // AllEntries yields those of AllServers, in that order.
 func (v *View) AllEntries() iter.Seq[*Entry] {

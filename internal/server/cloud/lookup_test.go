@@ -124,4 +124,8 @@ func TestLookupsFollowTheRecordBothWays(t *testing.T) {
 		!slices.Equal(order[:4], want) {
 		t.Errorf("the order is %v", order)
 	}
+	named := slices.Collect(viewOf(shared, first, "").EntriesNamed("web-1", "web-11", "db", ""))
+	if len(named) != 3 || named[0].Name != "web-11" || named[2].Name != "web-1" {
+		t.Errorf("by name: %v", named)
+	}
 }

@@ -182,6 +182,11 @@ func (r *request) candidates(yield func(*cloud.Entry) bool) {
 	if len(filters) == 0 {
 		entries = slices.Values(r.aroundPage(slices.Collect(entries)))
 	}
+	for _, f := range filters {
+		if f.name == "tag:"+nameTag && f.prefix != "" { // Without a name, the tag may be among the metadata.
+			entries = r.EntriesNamed(f.prefix, "", instances.prefix)
+		}
+	}
 	for e := range entries {
 		if !slices.ContainsFunc(filters, func(f filter) bool { return f.rulesOut(e) }) && !yield(e) {
 			return
@@ -194,7 +199,7 @@ func (f filter) rulesOut(e *cloud.Entry) bool {
 	switch f.name {
 	case "instance-id":
 		return !f.passes(instances.id(e.ID))
-	case "tag:" + nameTag: // Without a name, the tag may be among the metadata.
+	case "tag:" + nameTag:
 		return !f.passes(e.Name) && e.Name != "" && !strings.HasPrefix(e.Name, instances.prefix)
 	}
 	return false

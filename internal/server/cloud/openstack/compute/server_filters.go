@@ -74,7 +74,13 @@ func selectServers(r *rest.Request) ([]*cloud.Server, error) {
 			tests = append(tests, test)
 		}
 	}
-	list := r.View.Entries()
+	list, isNamed := r.View.Entries(), func(string) bool { return true }
+	if names := slices.Concat(query["display_name"], query["name"]); len(names) > 0 {
+		name := newPattern(names[len(names)-1])
+		if isNamed = name.matches; name.isAnchored() {
+			list = r.View.EntriesNamed(name.literal, name.text)
+		}
+	}
 	if r.Flag("all_tenants") || r.Flag("all_projects") {
 		if err := r.View.RequireAdmin("list the servers of all projects"); err != nil {
 			return nil, err
@@ -90,10 +96,6 @@ func selectServers(r *rest.Request) ([]*cloud.Server, error) {
 		if limit, err := strconv.Atoi(query.Get("limit")); err == nil && limit > 0 {
 			most = 1 + min(limit, rest.MaxPage)
 		}
-	}
-	isNamed := func(string) bool { return true }
-	if names := slices.Concat(query["display_name"], query["name"]); len(names) > 0 {
-		isNamed = matcherOf(names[len(names)-1])
 	}
 	var all []*cloud.Server
 	for e := range list {
@@ -183,7 +185,7 @@ func regexpTest(r *rest.Request, key, pattern string) (serverTest, error) {
 	if len(pattern) > maxPattern {
 		return nil, invalidField(key, "it is too long")
 	}
-	matches := matcherOf(pattern)
+	matches := newPattern(pattern).matches
 	return func(s *cloud.Server) bool {
 		if text := serverTexts[key]; text != nil {
 			return matches(text(r, s))
@@ -197,16 +199,29 @@ func regexpTest(r *rest.Request, key, pattern string) (serverTest, error) {
 	}, nil
 }
 
-// matcherOf returns a test for the texts that equal a pattern, or match it as a regular expression.
-func matcherOf(pattern string) func(string) bool {
-	re, err := regexp.Compile(pattern)
+// textPattern matches the texts that equal it, or that it finds as a regular expression.
+type textPattern struct {
+	text    string
+	re      *regexp.Regexp
+	literal string // what each match of re begins with; looking for that is several times as fast
+}
+
+func newPattern(text string) textPattern {
+	re, err := regexp.Compile(text)
 	if err != nil { // Clients look names up with this, and a name such as "a(b" is no expression.
-		re = regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(pattern, "?")))
+		re = regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(text, "?")))
 	}
-	literal, _ := re.LiteralPrefix() // Looking for it is several times as fast.
-	return func(text string) bool {
-		return text == pattern || strings.Contains(text, literal) && re.MatchString(text)
-	}
+	literal, _ := re.LiteralPrefix()
+	return textPattern{text, re, literal}
+}
+
+func (p textPattern) matches(text string) bool {
+	return text == p.text || strings.Contains(text, p.literal) && p.re.MatchString(text)
+}
+
+// isAnchored reports whether the expression matches only texts that begin with the literal.
+func (p textPattern) isAnchored() bool {
+	return p.literal != "" && strings.HasPrefix(p.re.String(), "^"+regexp.QuoteMeta(p.literal))
 }
 
 // tagTest returns the test for tags, tags-any, not-tags or not-tags-any.
