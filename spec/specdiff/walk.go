@@ -30,6 +30,9 @@ func equal(a, b reflect.Value) bool {
 		}
 		return reflect.DeepEqual(a.Interface(), b.Interface())
 	case reflect.Slice:
+		if a.Type().Elem() == addressType && a.CanAddr() && b.CanAddr() { // A depends_on may list thousands.
+			return spec.SameList(*pointerTo(a).(*[]spec.Address), *pointerTo(b).(*[]spec.Address))
+		}
 		same := a.Len() == b.Len()
 		for i := 0; same && i < a.Len(); i++ {
 			same = equal(a.Index(i), b.Index(i))
