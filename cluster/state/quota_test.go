@@ -125,3 +125,18 @@ func TestDrainCapsTimeouts(t *testing.T) {
 		}
 	}
 }
+
+func TestOperationsAloneCannotExceedAQuota(t *testing.T) {
+	m := machineWithQuota(t, map[spec.Resource]int64{spec.QuotaInstances: 1})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: Level}})
+	m.approve(tenant("bank", 1))
+	m.approve(tenant("shop", 1))
+	create := func(a spec.Address) Command { // by the host stack, for a tenant
+		return Command{Approve: &Approve{Stack: "default", Base: m.st.Head(""), Operations: []Operation{{
+			ID: OperationID(m.st, 1), Action: Create, Instance: a, To: m.st.Whole().Hosts[0].Address,
+			Build: &Instance{Address: a},
+		}}}}
+	}
+	m.must(create(tenant("shop", 1).Instances[0].Address))
+	m.mustRefuse(OverQuota, create("shop/instance.other"))
+}
