@@ -26,7 +26,9 @@ func twoTiers(t *testing.T, n int) (*testFleet, *spec.Spec) {
 }
 
 func barriersOf(p *plan.Plan) (all []state.Operation) {
-	return slices.DeleteFunc(slices.Clone(p.Operations), func(op state.Operation) bool { return op.Action != state.Barrier })
+	return slices.DeleteFunc(slices.Clone(p.Operations), func(op state.Operation) bool {
+		return op.Action != state.Barrier
+	})
 }
 
 // checkTiers checks that each operation with an action on the later block comes after all n on the earlier one, and
@@ -90,7 +92,8 @@ func TestThePreviousLevelGetsTheSamePlanWithoutBarriers(t *testing.T) {
 	without := w.plan(s, plan.Options{})
 	if len(barriersOf(with)) != 1 || len(barriersOf(without)) != 0 || with.Digest != without.Digest ||
 		with.Summary != without.Summary {
-		t.Errorf("barriers %v and %v, summaries %+v and %+v", barriersOf(with), barriersOf(without), with.Summary, without.Summary)
+		t.Errorf("barriers %v and %v, summaries %+v and %+v",
+			barriersOf(with), barriersOf(without), with.Summary, without.Summary)
 	}
 	if w.st.CheckLevel(s, with.Operations) == nil || w.st.CheckLevel(s, without.Operations) != nil {
 		t.Error("only the plan with a barrier needs the new level")
@@ -123,8 +126,8 @@ func TestABarrierPassesOnWhatEndsADependency(t *testing.T) {
 		end(w, barrier.After[3])
 		w.run()
 		for _, op := range w.st.Operations.All() {
-			isWeb := op.Instance.Label() == "web"
-			if isWeb && (op.Phase != state.Cancelled || !strings.HasPrefix(op.Error, barrier.After[3]+", which it comes after")) {
+			namesCause := strings.HasPrefix(op.Error, barrier.After[3]+", which it comes after")
+			if op.Instance.Label() == "web" && (op.Phase != state.Cancelled || !namesCause) {
 				t.Fatalf("%s: %s is %s: %s", name, op.Instance, op.Phase, op.Error)
 			}
 		}
@@ -169,7 +172,8 @@ func TestACycleInLargeBlocksCostsOneDependency(t *testing.T) {
 	for _, in := range w.st.Instances.All() {
 		w.domain(in).Power = observed.PowerOff
 	}
-	p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[20].DependsOn = []spec.Address{"instance.web[0]"} }), plan.Options{})
+	circle := edit(s, func(s *spec.Spec) { s.Instances[20].DependsOn = []spec.Address{"instance.web[0]"} })
+	p := w.plan(circle, plan.Options{})
 	if !slices.Equal(codes(p.Errors), []string{plan.CodeCircular}) {
 		t.Errorf("%+v", p.Errors)
 	}

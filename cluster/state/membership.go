@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/stack"
@@ -46,7 +45,6 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 	m.groups, m.members = desired.Index.SecurityGroups, map[groupInStack][]netip.Prefix{}
 	m.subnets, m.rules = map[groupInStack][]netip.Prefix{}, map[string][]string{}
 	m.counted, m.cut = map[string]int{}, map[groupInStack]bool{}
-	named := sync.OnceValue(func() map[spec.Address]bool { return namedGroups(desired.Spec) })
 	future := map[spec.Address][]NIC{}
 	for op := range ops {
 		if op.SetsFilters() {
@@ -55,12 +53,15 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 			future[op.Instance] = nil
 		}
 	}
+	var named map[spec.Address]bool
 	isFound := map[string]bool{}
 	m.find = func(tenant string) {
 		if isFound[tenant] {
 			return
 		}
-		isFound[tenant] = true
+		if isFound[tenant] = true; named == nil {
+			named = namedGroups(desired.Spec)
+		}
 		blocks := stack.Of(desired.Spec.Instances, tenant)
 		for i := range blocks {
 			in := &blocks[i]
@@ -69,7 +70,7 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 				nics = have.NICs
 			}
 			for _, group := range in.SecurityGroups {
-				if named()[group] {
+				if named[group] {
 					m.add(groupInStack{group, tenant}, nics)
 				}
 			}

@@ -103,7 +103,8 @@ func (v *View) followServers(last *lookups) state.Map[*Entry] {
 // changedAddresses returns those at which two records may have different servers.
 func changedAddresses(a, b *state.State) map[spec.Address]bool {
 	changed := map[spec.Address]bool{}
-	isClients := noteChanged(changed, a.Objects, b.Objects) && !noteChanged(map[spec.Address]bool{}, a.Revisions, b.Revisions)
+	isClients := noteChanged(changed, a.Objects, b.Objects) &&
+		!noteChanged(map[spec.Address]bool{}, a.Revisions, b.Revisions)
 	noteChanged(changed, a.Instances, b.Instances)
 	noteChanged(changed, a.Shelved, b.Shelved)
 	if a.Desired != b.Desired && !isClients { // A client's edit changes only the blocks of its objects.
@@ -134,7 +135,8 @@ func (v *View) entryAt(a spec.Address) *Entry {
 	}
 	age, project, own := ageKey(s), a.Tenant()+keySep, keySep+string(a)
 	keys := []string{
-		byAge + age, byProjectAge + project + age, byAddress + string(a), byID + s.ID + own, byName + project + s.Name + own,
+		byAge + age, byProjectAge + project + age,
+		byAddress + string(a), byID + s.ID + own, byName + project + s.Name + own,
 	}
 	if s.Have != nil && s.Have.UUID != s.ID {
 		keys = append(keys, byID+s.Have.UUID+own)

@@ -120,8 +120,8 @@ func TestLookupsFollowTheRecordBothWays(t *testing.T) {
 	for e := range viewOf(shared, first, "").Entries() {
 		order = append(order, e.Address)
 	}
-	if want := []spec.Address{"instance.web[9]", "instance.web[11]", "instance.web[10]", "instance.web[8]"}; len(order) != 12 ||
-		!slices.Equal(order[:4], want) {
+	want := []spec.Address{"instance.web[9]", "instance.web[11]", "instance.web[10]", "instance.web[8]"}
+	if len(order) != 12 || !slices.Equal(order[:4], want) {
 		t.Errorf("the order is %v", order)
 	}
 	named := slices.Collect(viewOf(shared, first, "").EntriesNamed("web-1", "web-11", "db", ""))

@@ -31,7 +31,8 @@ func (a *abridger) abridged(b specdiff.Block) specdiff.Block {
 	if !spec.SameList(a.old, was.DependsOn) || !spec.SameList(a.now, is.DependsOn) {
 		kept, removed := split(was.DependsOn, is.DependsOn)
 		_, added := split(is.DependsOn, was.DependsOn)
-		a.shortOld, a.shortNow = slices.Concat(abridge(kept), abridge(removed)), slices.Concat(abridge(kept), abridge(added))
+		a.shortOld = slices.Concat(abridge(kept), abridge(removed))
+		a.shortNow = slices.Concat(abridge(kept), abridge(added))
 	}
 	a.old, a.now, was.DependsOn, is.DependsOn = was.DependsOn, is.DependsOn, a.shortOld, a.shortNow
 	return specdiff.Block{Address: b.Address, Old: &was, New: &is}

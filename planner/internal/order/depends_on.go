@@ -3,7 +3,6 @@ package order
 import (
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/draft"
@@ -89,7 +88,10 @@ func jobsByInstance(out *draft.Draft, kind func(*draft.Job) bool) map[spec.Addre
 // expandDependencies returns the dependencies of the spec, with the instances of a block in place of its address.
 func expandDependencies(given *input.Given) []*spec.Dependency {
 	all := given.Spec.Dependencies()
-	blocks := sync.OnceValue(func() map[spec.Address][]spec.Address { return instancesByBlock(given) })
+	if len(all) == 0 {
+		return nil
+	}
+	blocks := instancesByBlock(given)
 	for _, d := range all {
 		names := d.On
 		d.On = make([]spec.Address, 0, len(names))
@@ -97,7 +99,7 @@ func expandDependencies(given *input.Given) []*spec.Dependency {
 			if given.Index.Instances[a] != nil {
 				d.On = append(d.On, a)
 			} else {
-				d.On = append(d.On, blocks()[a]...)
+				d.On = append(d.On, blocks[a]...)
 			}
 		}
 	}
