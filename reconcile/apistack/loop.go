@@ -18,6 +18,7 @@ import (
 // The pace of the loop.
 const (
 	minRest  = 10 * time.Millisecond // between two looks at the record, so that requests gather into batches
+	maxRest  = time.Second           // A longer turn has mostly waited for a host.
 	minRetry = 500 * time.Millisecond
 	maxRetry = 30 * time.Second
 )
@@ -85,7 +86,7 @@ func Run(ctx context.Context, env Env) error {
 			next = at
 		}
 		// A large fleet takes long to plan. Resting as long leaves half the time to everything else.
-		if err := wait(ctx, nil, time.Now().Add(max(minRest, time.Since(begun)))); err != nil {
+		if err := wait(ctx, nil, time.Now().Add(min(max(minRest, time.Since(begun)), maxRest))); err != nil {
 			return err
 		}
 		if err := wait(ctx, changes, next); err != nil {
