@@ -40,9 +40,9 @@ import (
 // Compute decides what has to be done so that the fleet matches st.Desired. It is pure: equal arguments give equal
 // plans, byte for byte. obs may be nil; then nothing was observed, and nothing is decided about existing instances.
 func Compute(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *plan.Plan {
-	if len(o.Asks) > 0 {
+	if len(o.Asks) > 0 || IsForFewServers(st, &o) {
 		if part, seen, ok := Excerpt(st, obs, o.About); ok {
-			if p := computeAll(part, seen, now, o); !IsRefusal(p) {
+			if p := computeAll(part, seen, now, o); !IsRefusal(p) && (len(o.Asks) > 0 || IsEveryday(p)) {
 				return p
 			}
 		}

@@ -36,6 +36,8 @@ func Excerpt(st state.State, obs *observed.Fleet, about []spec.Address) (state.S
 	for _, in := range part.Instances.All() {
 		uuids[in.UUID] = true
 	}
+	// A domain may be stamped as a guest that is to be created, if the record is older than the hosts.
+	unbuilt := slices.DeleteFunc(about, func(a spec.Address) bool { return a.Kind() != "instance" || st.Exists(a) })
 	seen := *obs
 	seen.Hosts = make(map[spec.Address]*observed.Host, len(obs.Hosts))
 	for address, h := range obs.Hosts {
@@ -45,7 +47,8 @@ func Excerpt(st state.State, obs *observed.Fleet, about []spec.Address) (state.S
 		far := *h
 		far.Domains = nil
 		for i := range h.Domains {
-			if d := &h.Domains[i]; d.Cluster != st.ClusterID || d.Assignment != nil || uuids[d.UUID] {
+			if d := &h.Domains[i]; d.Cluster != st.ClusterID || d.Assignment != nil || uuids[d.UUID] ||
+				slices.Contains(unbuilt, d.Address) {
 				far.Domains = append(far.Domains, *d)
 			}
 		}

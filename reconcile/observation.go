@@ -29,8 +29,9 @@ const (
 	// forFollowUp follows a plan in the same command, or serves only the trash. It reads claims, domains and pools
 	// again, but trusts what the last followUpAge has shown of the hosts' hardware and networks.
 	forFollowUp
-	forGlance // doesn't wait for a host that has just fallen silent
-	forRetry  // waits for a host that a user may have just mended
+	forGlance  // doesn't wait for a host that has just fallen silent
+	forRetry   // waits for a host that a user may have just mended
+	forClients // reads no host for a server that is on none yet
 )
 
 const followUpAge = time.Minute
@@ -47,7 +48,7 @@ func (c *Controller) observeFor(
 	renamed := st.Desired != record.Desired // The hosts have other addresses than in the record.
 	all := c.hostsToObserve(st, hostStack)
 	needed := record.HostsAmong(about)
-	isNarrow := len(needed) > 0 && !renamed
+	isNarrow := (len(needed) > 0 || why == forClients) && !renamed
 	var watched *observed.Fleet
 	relevant := record
 	if isNarrow {

@@ -44,7 +44,10 @@ func (c *Controller) narrowRequest(
 	needed := st.HostsAmong(about)
 	if watched != nil {
 		needed = append(needed, formerHosts(st, watched, needed)...)
-		for i := 0; i < len(about) && len(about) <= maxSpotChecks; i++ {
+		if len(about) <= maxSpotChecks {
+			request.Guests = []*state.Instance{} // A new guest has no files to check.
+		}
+		for i := 0; i < len(about) && request.Guests != nil; i++ {
 			if in, ok := st.Instances.Get(string(about[i])); ok {
 				request.Guests = append(request.Guests, in)
 			}
@@ -180,7 +183,7 @@ func (c *Controller) isNearEnough(
 	onlyPower := !slices.ContainsFunc(p.Operations, func(op state.Operation) bool {
 		return !slices.Contains([]state.Action{state.Stop, state.StartUp, state.Resume, state.CheckReady}, op.Action)
 	})
-	if planner.IsRefusal(p) || len(opts.Asks) == 0 && !onlyPower {
+	if planner.IsRefusal(p) || len(opts.Asks) == 0 && !onlyPower && !(len(opts.About) > 0 && planner.IsEveryday(p)) {
 		return false
 	}
 	st := c.rec.State()
@@ -199,11 +202,13 @@ func (c *Controller) isNearEnough(
 		if at < 0 {
 			return false
 		}
-		if !home.Domains[at].Power.Active() {
+		// A guest that has left the spec isn't started, and no plan looks for it on other hosts.
+		if !home.Domains[at].Power.Active() && st.Wanted().Index.Instances[in.Address] != nil {
 			off = append(off, in.UUID)
 		}
 	}
-	return len(off) == 0 || c.isNowhereElse(ctx, off, seen)
+	onlySettles := len(opts.About) > 0 && len(p.Operations) == 0
+	return len(off) == 0 || onlySettles || c.isNowhereElse(ctx, off, seen)
 }
 
 // canvassTimeout is how long isNowhereElse waits. After that, a whole observation decides about the silent host.

@@ -39,8 +39,17 @@ func (c *Controller) computePlan(
 	for _, in := range guests {
 		about = append(about, in.Address)
 	}
+	near := why
+	if desired == nil && planner.IsForFewServers(c.rec.State(), &opts) {
+		near, about = forClients, slices.Clone(opts.About)
+		for _, a := range about {
+			if in, ok := c.rec.State().Instances.Get(string(a)); ok {
+				guests = append(guests, in)
+			}
+		}
+	}
 	for tries := 0; len(about) > 0 && tries < 2; tries++ { // The second try reads the destination of a move too.
-		p, seen, proposed, err := c.observeAndPlan(ctx, why, desired, opts, about)
+		p, seen, proposed, err := c.observeAndPlan(ctx, near, desired, opts, about)
 		if err != nil || seen.Fresh == nil {
 			return p, seen, proposed, err
 		}
@@ -59,7 +68,7 @@ func (c *Controller) computePlan(
 func (c *Controller) observeAndPlan(
 	ctx context.Context, why purpose, desired *spec.Spec, opts plan.Options, about []spec.Address,
 ) (*plan.Plan, *observed.Fleet, state.State, error) {
-	if len(opts.Asks) > 0 {
+	if len(opts.Asks) > 0 || why == forClients {
 		opts.About = about
 	}
 	trusted := ifOfTenant(desired, opts.Tenant)

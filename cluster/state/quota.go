@@ -320,19 +320,40 @@ func (t *transition) checkQuotas(before State) *Refusal {
 // checkQuotasOfWork is checkQuotas for an approval that only adds or withdraws operations. Those alone can then use
 // more, so it counts the stacks in which they make something.
 func (t *transition) checkQuotasOfWork(before State, ops []Operation) *Refusal {
-	checked := map[string]bool{}
-	for i := range ops {
-		op := &ops[i]
-		for _, a := range op.Subjects() {
-			if tenant := a.Tenant(); a != "" && op.mayUseQuota() && !checked[tenant] && t.HasQuotas() {
-				checked[tenant] = true
-				if refused := t.checkGrowth(before, prefixOf(tenant)); refused != nil {
-					return refused
-				}
-			}
+	if !t.HasQuotas() {
+		return nil
+	}
+	for _, prefix := range prefixesOfWork(ops) {
+		if refused := t.checkGrowth(before, prefix); refused != nil {
+			return refused
 		}
 	}
 	return nil
+}
+
+// ExceededBy lists the limits that would be exceeded if the operations were approved too.
+func (st State) ExceededBy(planned []Operation) (found []Excess) {
+	st = st.Unabridged()
+	for _, prefix := range prefixesOfWork(planned) {
+		found = append(found, st.Exceeded(st.usageUnder(prefix, nil), st.usageUnder(prefix, planned))...)
+	}
+	return found
+}
+
+// prefixesOfWork returns the prefixes of the stacks in which operations make something. That of the host stack covers
+// all others.
+func prefixesOfWork(ops []Operation) (prefixes []string) {
+	for i := range ops {
+		for _, a := range ops[i].Subjects() {
+			if a != "" && ops[i].mayUseQuota() {
+				prefixes = append(prefixes, prefixOf(a.Tenant()))
+			}
+		}
+	}
+	if slices.Sort(prefixes); slices.Contains(prefixes, "") {
+		return []string{""}
+	}
+	return slices.Compact(prefixes)
 }
 
 func (o *Operation) mayUseQuota() bool { return o.Build != nil || o.Volume != nil || o.Snapshot != nil }

@@ -22,7 +22,7 @@ import (
 func (ob Observer) spotCheck(ctx context.Context, v *visit, seen *observedPool) (isWell bool, err error) {
 	confirmer, can := v.conn.(PoolConfirmer)
 	dir := seen.pool.Path
-	if !can || len(ob.Guests) == 0 || !seen.pool.Shared || !seen.pool.Traits().Files || v.before == nil {
+	if !can || ob.Guests == nil || !seen.pool.Shared || !seen.pool.Traits().Files || v.before == nil {
 		return false, nil
 	}
 	altered := ob.Last.Altered[dir]

@@ -273,16 +273,17 @@ func (al *Allocator) deriveMAC(a spec.Address, nic string, own []string) string 
 // holderOfMAC returns the recorded instance that has a MAC address, or "".
 func (al *Allocator) holderOfMAC(mac string) spec.Address {
 	if al.macs == nil {
-		al.macs = make(map[string]spec.Address, al.given.State.Instances.Len())
+		whole := al.given.State.Unabridged()
+		al.macs = make(map[string]spec.Address, whole.Instances.Len())
 		note := func(in *state.Instance) {
 			for _, n := range in.NICs {
 				al.macs[n.MAC] = in.Address
 			}
 		}
-		for _, in := range al.given.State.Instances.All() {
+		for _, in := range whole.Instances.All() {
 			note(in)
 		}
-		for _, s := range al.given.State.Shelved.All() {
+		for _, s := range whole.Shelved.All() {
 			note(&s.Instance)
 		}
 	}

@@ -84,17 +84,19 @@ func (al *Allocator) subnetOf(n *spec.Network) *subnet {
 // loadSubnets marks the addresses that are in use: by the record, by open and new jobs, by every fixed address of the
 // spec, whether or not its instance exists yet, by the ports of clients, and by the guests of a lost fleet.
 func (al *Allocator) loadSubnets() {
-	al.rules = NewRules(al.given.State, al.given.Spec, al.given.Observed)
+	whole := al.given.State.Unabridged()
+	wanted := whole.Wanted()
+	al.rules = NewRules(whole, wanted.Spec, al.given.Observed)
 	for i := range al.given.Spec.Networks {
 		n := &al.given.Spec.Networks[i]
-		a := newSubnet(n, al.given.State.Instances.Len()/len(al.given.Spec.Networks))
+		a := newSubnet(n, whole.Instances.Len()/len(al.given.Spec.Networks))
 		a.six, al.subnets[n.Address] = newSubnet(n.IPv6(), 0), a
 	}
-	for _, in := range al.given.State.Instances.All() {
+	for _, in := range whole.Instances.All() {
 		al.takeAddressesOf(in)
 	}
-	for _, s := range al.given.State.Shelved.All() {
-		if a := s.Instance.Address; al.given.Index.Instances[a] != nil || !al.given.Owns(a) {
+	for _, s := range whole.Shelved.All() {
+		if a := s.Instance.Address; wanted.Index.Instances[a] != nil || !al.given.Owns(a) {
 			al.takeAddressesOf(&s.Instance)
 		}
 	}
@@ -104,8 +106,8 @@ func (al *Allocator) loadSubnets() {
 			al.rules.note(al.rules.usesOf(nil, j.Op.Build)...)
 		}
 	}
-	for i := range al.given.Spec.Instances {
-		in := &al.given.Spec.Instances[i]
+	for i := range wanted.Spec.Instances {
+		in := &wanted.Spec.Instances[i]
 		for _, n := range in.NICs {
 			for _, ip := range n.FixedIPs() {
 				a := al.subnets[n.Network]

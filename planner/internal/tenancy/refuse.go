@@ -59,7 +59,7 @@ func CheckCommands(given *input.Given, out *draft.Draft) {
 	for _, j := range out.Jobs {
 		planned = append(planned, j.Op)
 	}
-	over := given.State.Exceeded(given.State.QuotaUsage(nil), given.State.QuotaUsage(planned))
+	over := given.State.ExceededBy(planned)
 	out.Errors = append(describeExcess(given.State, over), out.Errors...)
 }
 
