@@ -162,3 +162,28 @@ func TestServerReadsOnlyWhatChanged(t *testing.T) {
 	m.want(7)
 	m.run("plan").ok().says("16,384 files", "1 instance to create")
 }
+
+// A command about one guest opens its files instead of scanning the pool, and still notices that one is gone.
+func TestOneGuestCostsNoScan(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	m := newMetered(t)
+	k := serve(m.fleet, "")
+	m.want(4)
+	m.write("running.auto.npvars", "running = 4\n")
+	m.apply()
+	reboot := []string{"reboot", "web-0", "-hard", "-auto-approve"}
+	for _, command := range [][]string{{"status", "web-0", "-detailed-exitcode"}, reboot} {
+		k.until(command[0]+" scans no pool", func() bool {
+			c := m.calls(0, command...)
+			t.Logf("%s: %d calls", command[0], c.withoutHeartbeats())
+			return c.byProcedure[callScanPool] == 0
+		})
+	}
+	m.lab.Exec("kvm1", "rm", "/srv/shared/np-"+m.instance("instance.web[0]").UUID+"-root-0.qcow2")
+	m.run("status", "web-0", "-detailed-exitcode").exits(2).says("root")
+	m.run(reboot...).exits(1)
+
+	m.lab.Exec("kvm1", "sh", "-c", "rm /srv/shared/np-image-*[!k]")
+	m.run("status", "web-1", "-detailed-exitcode").exits(2).says("np-image-")
+}
