@@ -26,14 +26,14 @@ type digestFetch struct {
 
 // isNeeded reports whether the decision has to wait for images, and begins to fetch them if so.
 func (f *digestFetch) isNeeded(ctx context.Context, c *Controller, p *plannedOffer) bool {
-	unknown := unknownImages(p.Spec, p.plan)
-	if c.opts.Contents == nil || f.hasEnded || len(unknown) == 0 {
+	if c.opts.Contents == nil || f.hasEnded || len(unknownImages(p.Spec, p.plan)) == 0 {
 		return false
 	}
 	if f.cancel == nil {
 		ctx, f.cancel = context.WithCancel(ctx)
 		f.result = make(chan *spec.Spec, 1)
-		go func() { f.result <- c.resolveImageDigests(ctx, p.Spec, unknown) }()
+		desired, unknown := p.Spec, p.plan
+		go func() { f.result <- c.resolveImageDigests(ctx, desired, unknown) }()
 	}
 	return true
 }

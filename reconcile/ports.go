@@ -75,15 +75,17 @@ type Options struct {
 	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,
 	// offers must bring their own digests.
 	// Concurrent calls for one image should share the download.
-	Contents      func(context.Context, spec.Image) (string, error)
-	Endpoint      string        // address of this cluster's API, written into claims
-	Parallelism   int           // limit on running operations, on top of the record's limits; default 10
-	ParallelHosts int           // limit on hosts that are queried at once; default 64
-	Attempts      int           // number of hosts on which a create or migration is tried; default 3
-	Retry         time.Duration // interval between retries of a parked operation; default 30 s
-	Connect       time.Duration // least wait for a backup folder or a check of a host; default 5 s
-	Times         operation.Times
-	Log           *slog.Logger
+	Contents func(context.Context, spec.Image) (string, error)
+	// SparseContents is Contents for a sparse digest. It is set if that is.
+	SparseContents func(context.Context, spec.Image) (string, error)
+	Endpoint       string        // address of this cluster's API, written into claims
+	Parallelism    int           // limit on running operations, on top of the record's limits; default 10
+	ParallelHosts  int           // limit on hosts that are queried at once; default 64
+	Attempts       int           // number of hosts on which a create or migration is tried; default 3
+	Retry          time.Duration // interval between retries of a parked operation; default 30 s
+	Connect        time.Duration // least wait for a backup folder or a check of a host; default 5 s
+	Times          operation.Times
+	Log            *slog.Logger
 	// Trace is called before and after each step; see operation.Env.
 	Trace func(op state.Operation, step string, when operation.TracePoint)
 	// TracePlan is called with each approved plan and the observation that it rests on, just before it is committed.

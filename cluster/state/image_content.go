@@ -21,6 +21,8 @@ const (
 	NewerImage
 	// UnknownImage means that the wording has changed and the contents cannot be compared.
 	UnknownImage
+	// UnknownSparseImage is an UnknownImage at a URL, of which the instance has another kind of digest.
+	UnknownSparseImage
 )
 
 // Compare determines whether an instance was built from image. Content decides, regardless of the image's location or
@@ -32,6 +34,8 @@ func (st State) Compare(in *Instance, image *spec.Image) ImageMatch {
 		return SameImage
 	}
 	switch written := spec.SameWording(in.Wording(), image.Wording()); {
+	case !written && in.hasOtherKindOfDigest(image) && !st.isImageSwitched(in, image):
+		return UnknownSparseImage
 	case known && written && !st.isImageSwitched(in, image):
 		return NewerImage
 	case known:
@@ -63,6 +67,19 @@ func (in *Instance) compareImageContent(image *spec.Image, mode Mode) (same, kno
 		}
 	}
 	return false, false
+}
+
+// hasOtherKindOfDigest reports whether only one of an instance and an image at a URL is known by a sparse digest, and
+// nothing else compares them. Their bytes may be equal then. A local file keeps its kind of digest instead.
+func (in *Instance) hasOtherKindOfDigest(image *spec.Image) bool {
+	if spec.IsSparseDigest(in.ImageDigest) == spec.IsSparseDigest(image.Digest) || !spec.IsURL(image.Location) ||
+		image.IsCompressed() || image.IsAppliance() {
+		return false
+	}
+	if spec.IsSparseDigest(in.ImageDigest) {
+		return !spec.SameAlgorithm(in.ImageChecksum, cmp.Or(image.Checksum, image.Digest))
+	}
+	return !spec.SameAlgorithm(in.ImageDigest, image.Checksum) && !spec.SameAlgorithm(in.ImageChecksum, image.Checksum)
 }
 
 // isImageSwitched reports whether image is a different block from the instance's. The old block must still exist;

@@ -157,6 +157,7 @@ const (
 	CodeVolume          = "volume"            // a volume can't be as it is wanted, or not yet
 	CodeImageNewer      = "image-newer"       // an image has newer content than its instances
 	CodeImageSource     = "image-source"      // the servers don't fetch from a tenant's URL
+	CodeImageSparse     = "image-sparse"      // an image's URL can't be compared with the sparse file of its instances
 	CodeImageUnknown    = "image-unknown"     // an image can't be compared with that of its instances
 	CodeDisplay         = "display"           // a guest doesn't get the display of its block at once
 	CodeProperties      = "image-properties"  // edited image properties reach existing guests later

@@ -19,7 +19,7 @@ import (
 // That depends only on the content too. Whoever verifies a digest computes the kind that it is.
 
 // These are the holes, in bytes, from which a file gets a sparse digest. An image's limit is higher, because its
-// SHA-256 is worth some seconds: it is still the same image when it moves to a web server.
+// SHA-256 is worth some seconds: clients verify their downloads by it, and a URL's checksum compares with it.
 const (
 	leastHolesOfSource = 256 * mib
 	leastHolesOfImage  = 4 << 30

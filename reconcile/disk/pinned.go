@@ -96,6 +96,28 @@ func (s *Store) commitAndPin(ctx context.Context, image spec.Image, partial *os.
 	return digest, writeAtomically(s.pinPath(image, ".json"), raw)
 }
 
+// FetchDigest fetches an image, and returns its digest.
+func (s *Store) FetchDigest(ctx context.Context, image spec.Image, progress Progress) (string, error) {
+	file, err := s.Fetch(ctx, image, progress)
+	return file.Digest, err
+}
+
+// FetchSparseDigest is FetchDigest for a URL that may have the bytes of a file with a sparse digest.
+func (s *Store) FetchSparseDigest(ctx context.Context, image spec.Image, progress Progress) (string, error) {
+	file, err := s.Fetch(ctx, image, progress)
+	if err != nil {
+		return "", err
+	}
+	s = s.For(image)
+	download := spec.Image{Address: image.Address, Location: file.Path, Format: "raw"}
+	digest, err := s.SparseDigest(ctx, download, progress)
+	if want, _ := parseChecksum(digest); err == nil && image.Checksum == "" {
+		// The record pins the URL to this digest from now on. Without the link, it is merely downloaded again.
+		_ = os.Link(file.Path, downloadPath(s.dir, want))
+	}
+	return digest, err
+}
+
 // urlPin binds a URL to the digest of its first download.
 type urlPin struct {
 	URL    string `json:"url"`

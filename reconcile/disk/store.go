@@ -167,6 +167,7 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 	if err != nil {
 		return File{}, err
 	}
+	want.isSparse = spec.IsSparseDigest(image.Content())
 	return s.verifyFile(ctx, path, image, want, nil)
 }
 

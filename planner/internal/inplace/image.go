@@ -125,6 +125,7 @@ func (u *Updater) warnRebuildReverted(inst *fleet.Instance) bool {
 // cannot be compared.
 type imageMismatch struct {
 	newer, unknown []spec.Address
+	unknownCode    string
 	example        *fleet.Instance // one of newer, which can be rebuilt if any can
 }
 
@@ -142,7 +143,9 @@ func (u *Updater) noteImageMismatch(inst *fleet.Instance) {
 			of.example = inst
 		}
 	case state.UnknownImage:
-		of.unknown = append(of.unknown, inst.Address())
+		of.unknown, of.unknownCode = append(of.unknown, inst.Address()), cmp.Or(of.unknownCode, plan.CodeImageUnknown)
+	case state.UnknownSparseImage:
+		of.unknown, of.unknownCode = append(of.unknown, inst.Address()), plan.CodeImageSparse
 	default:
 		return
 	}
@@ -168,16 +171,22 @@ func (u *Updater) ReportImageMismatches() {
 				}})
 		}
 		if n := len(of.unknown); n > 0 {
-			u.draft.Fail(plan.Message{Code: plan.CodeImageUnknown, Address: image.Address, Source: image.Source,
+			u.draft.Fail(plan.Message{Code: of.unknownCode, Address: image.Address, Source: image.Source,
 				Summary: fmt.Sprintf("%s: can't tell whether it is the image that %s built from: %s",
 					image.Address, phrase.Count(n, "instance was", "instances were"), phrase.Addresses(of.unknown)),
-				Detail: []string{unknownContentAdvice(image), "Nothing happens to these instances until then."}})
+				Detail: []string{unknownContentAdvice(image, of.unknownCode),
+					"Nothing happens to these instances until then."}})
 		}
 	}
 }
 
 // unknownContentAdvice explains how to make the content of an image known.
-func unknownContentAdvice(image *spec.Image) string {
+func unknownContentAdvice(image *spec.Image, code string) string {
+	if code == plan.CodeImageSparse {
+		return fmt.Sprintf("A sparse file has no SHA-256 to compare with, so make %s reachable and write its "+
+			"checksum. If it is another image, give it a block of its own.",
+			spec.WithoutLogins(image.Location))
+	}
 	if spec.IsURL(image.Location) {
 		return fmt.Sprintf("%s couldn't be fetched to compare it. Write its checksum, or make it reachable.",
 			spec.WithoutLogins(image.Location))

@@ -39,9 +39,9 @@ type Backend struct {
 	HostSecret func() ([]byte, error)
 	// SweepSources is disk.SweepSources for the image store. It is nil for read-only and simulated backends.
 	SweepSources func(record func() state.State)
-	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
-	FetchDigest func(context.Context, spec.Image) (string, error)
-	Close       func() error
+	// These fetch an image and return a digest. They are nil for read-only and simulated backends.
+	FetchDigest, FetchSparseDigest func(context.Context, spec.Image) (string, error)
+	Close                          func() error
 	// RestoreFiles rewrites the files of simulated hosts after they were removed. It is nil for real hosts.
 	RestoreFiles func() error
 }
@@ -88,8 +88,10 @@ func Open(conf Config) (*Backend, error) {
 	b := newLibvirt(conf, dir)
 	b.Source, b.SweepSources = store, func(record func() state.State) { disk.SweepSources(dir, record) }
 	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
-		file, err := store.Fetch(ctx, image, func(_, _ int64) { task.Progress(ctx) })
-		return file.Digest, err
+		return store.FetchDigest(ctx, image, func(_, _ int64) { task.Progress(ctx) })
+	}
+	b.FetchSparseDigest = func(ctx context.Context, image spec.Image) (string, error) {
+		return store.FetchSparseDigest(ctx, image, func(_, _ int64) { task.Progress(ctx) })
 	}
 	cached := &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})}
 	b.Images, b.Prefetch = reconcile.Images{Open: conf.unseal, Images: cached}, cached

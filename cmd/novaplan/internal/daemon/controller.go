@@ -123,7 +123,7 @@ func (s *controllerSlot) swap(next *activeController) (old *activeController) {
 
 // newActiveController returns a controller over a node.
 func newActiveController(node *cluster.Node, b *backend.Backend, opts reconcile.Options, role role) *activeController {
-	opts.Images, opts.Sizes, opts.Contents = b.Images, b.Sizes, b.FetchDigest
+	opts.Images, opts.Sizes, opts.Contents, opts.SparseContents = b.Images, b.Sizes, b.FetchDigest, b.FetchSparseDigest
 	opts.Backups, opts.Prefetch = b.Backups, b.Prefetch
 	opts.Switches, opts.Blocklist, opts.Unseal, opts.HostSecret = b.Switches, b.Blocklist, b.Unseal, b.HostSecret
 	s := &activeController{

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -161,33 +162,33 @@ func (id *Identifier) IdentifyFolder(ctx context.Context, c *cli.Context, folder
 // FetchUnknown downloads the images that the plan could not compare with those of existing instances, and reports
 // whether it learned a digest. Downloads are kept for the apply. unsealed holds the images of s with their logins in
 // plain text.
-func (id *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed []spec.Image, plan *wire.Plan) bool {
+func (id *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed []spec.Image, p *wire.Plan) bool {
 	result := false
 	for i := range s.Images {
 		image := &s.Images[i]
-		if id.Store == nil || !spec.IsURL(image.Location) || image.Content() != "" ||
-			!reportsUnknown(plan, image.Address) {
+		isSparse := reports(p, plan.CodeImageSparse, image.Address)
+		if id.Store == nil || !spec.IsURL(image.Location) ||
+			!isSparse && (image.Content() != "" || !reports(p, plan.CodeImageUnknown, image.Address)) {
 			continue
 		}
+		fetch := id.Store.FetchDigest
+		if isSparse {
+			fetch = id.Store.FetchSparseDigest
+		}
 		progress, done := id.startProgress("Fetching " + spec.WithoutLogins(image.Location) + " to compare it")
-		file, err := id.Store.Fetch(ctx, unsealed[i], progress)
+		digest, err := fetch(ctx, unsealed[i], progress)
 		done()
 		if err != nil {
 			id.warn(image.Address, err)
 			continue
 		}
-		image.Digest, result = file.Digest, true
+		image.Digest, result = digest, true
 	}
 	return result
 }
 
-func reportsUnknown(p *wire.Plan, image spec.Address) bool {
-	for _, m := range p.Errors {
-		if m.Code == plan.CodeImageUnknown && m.Address == string(image) {
-			return true
-		}
-	}
-	return false
+func reports(p *wire.Plan, code string, image spec.Address) bool {
+	return slices.ContainsFunc(p.Errors, func(m wire.Message) bool { return m.Code == code && m.Address == string(image) })
 }
 
 // CacheDir returns the image store in the user's cache folder, which all spec folders share.
