@@ -16,6 +16,8 @@ type SendRequest struct {
 	ReadOnly bool
 	// NoSamples has all of the copy compared through the caller's process if the hosts can't do that by themselves.
 	NoSamples bool
+	// CallerVerifies leaves the comparison out, because the caller knows the checksum that the copy must have.
+	CallerVerifies bool
 	// EditHeader, if set, filters the file's first bytes, and must keep their number.
 	EditHeader func(io.Reader) (io.Reader, error)
 }

@@ -26,11 +26,21 @@ func (t *transfer) carry(ctx context.Context, files []File, i int, to disk.Ref) 
 	label := fmt.Sprint(to.Name, " ", len(t.Steps(stepSending))) // The record drops a step that it has already.
 	err := t.send(ctx, files[i], to, label)
 	if err == nil {
-		return t.Commit(ctx, stepSent+label)
+		if err = t.Commit(ctx, stepSent+label); err == nil && t.verifiesAfterSend() {
+			err = t.verifySent(ctx, to)
+		}
+		if !errors.Is(err, errCopyDiffers) {
+			return err
+		}
 	}
 	t.Routes.Forget(from.Host, to.Host)
 	if !errors.Is(err, hypervisor.ErrRefused) { // After any other error, a copier may still write to the file.
 		return err
+	}
+	if t.verifiesAfterSend() { // The source may be to blame, and the relay compares its copy only with that.
+		if err := t.checkFile(ctx, from); err != nil {
+			return err
+		}
 	}
 	why := fmt.Sprintf("%s can't send it to %s: %v", t.hostName(from.Host), t.hostName(to.Host), err)
 	if from.Host == to.Host {
@@ -64,6 +74,7 @@ func (t *transfer) send(ctx context.Context, f File, to disk.Ref, label string) 
 		}
 	}
 	req.ReadOnly, req.EditHeader, req.NoSamples = t.From.ReadOnly, t.rebase(f), t.NoSamples
+	req.CallerVerifies = t.verifiesAfterSend()
 	source, err := t.Pool(ctx, f.At.Host, f.At.Pool)
 	if err == nil {
 		err = t.commitCopiers(ctx, f.At.Host, to.Host)

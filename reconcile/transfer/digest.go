@@ -100,7 +100,26 @@ func (t *transfer) verifiesInRelay() bool {
 	return t.needsSHA256() && t.route.Carrier == Relay && t.route.KeepsBytes()
 }
 
-// verifySource checks the source before a host's QEMU opens it, so that it names no other file.
+// verifiesAfterSend reports whether the source's digest is checked on the copy. One checksum then vouches for both.
+func (t *transfer) verifiesAfterSend() bool {
+	return AlgorithmOf(t.From.Digest) == Pieces && t.From.Verify == nil && t.route.Carrier == Send &&
+		t.route.KeepsBytes() && t.From.top().BackingPath == ""
+}
+
+// errCopyDiffers is a refusal, like a difference that SendVolume finds itself.
+var errCopyDiffers = fmt.Errorf("%w: the copy has another checksum", hypervisor.ErrRefused)
+
+// verifySent checks a copy in the place of its source.
+func (t *transfer) verifySent(ctx context.Context, copied disk.Ref) error {
+	err := t.checkFile(ctx, copied)
+	if errors.Is(err, ErrChanged) {
+		return errCopyDiffers
+	}
+	return err
+}
+
+// verifySource checks the source before a host's QEMU opens it as a disk, so that it names no other file. A send and
+// the relay take it for plain bytes.
 func (t *transfer) verifySource(ctx context.Context) error {
 	switch {
 	case t.readsStored():
@@ -110,19 +129,23 @@ func (t *transfer) verifySource(ctx context.Context) error {
 	case t.From.Digest == "":
 		return nil
 	}
-	f := t.From.Files[0]
-	_, err := t.describe(ctx, f.At)
+	_, err := t.describe(ctx, t.From.Files[0].At)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return fmt.Errorf("%w: %w", ErrGone, err)
 	}
-	if err != nil || t.verifiesInRelay() {
+	if err != nil || t.verifiesInRelay() || t.verifiesAfterSend() {
 		return err
 	}
-	read, err := t.Read(ctx, f.At, AlgorithmOf(t.From.Digest))
+	return t.checkFile(ctx, t.From.Files[0].At)
+}
+
+// checkFile returns ErrChanged unless the source, or an exact copy of it, has the source's digest and size.
+func (t *transfer) checkFile(ctx context.Context, at disk.Ref) error {
+	read, err := t.Read(ctx, at, AlgorithmOf(t.From.Digest))
 	if err != nil {
 		return err
 	}
-	if err := read.CheckStandalone(f.Bytes); err != nil {
+	if err := read.CheckStandalone(t.From.top().Bytes); err != nil {
 		return fmt.Errorf("%w: %w", ErrChanged, err)
 	}
 	return t.checkDigest(read.Digest)

@@ -25,7 +25,8 @@ type bench struct {
 	Env
 	world           *sim.World
 	steps, warnings []string
-	compared        hypervisor.SendProgress // how the hosts say that they have compared
+	compared        hypervisor.SendProgress      // how the hosts say that they have compared
+	sent            func(hypervisor.SendRequest) // follows each send; may be nil
 }
 
 func newBench(t *testing.T) *bench {
@@ -94,6 +95,9 @@ func (h samplingHost) SendVolume(
 	ctx context.Context, uuid string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {
 	defer progress(h.b.compared)
+	if h.b.sent != nil {
+		defer h.b.sent(req)
+	}
 	return h.Host.SendVolume(ctx, uuid, req, progress)
 }
 
@@ -262,6 +266,32 @@ func TestSourceMustHaveItsDigest(t *testing.T) {
 			if warned := len(b.warnings) > 0; warned != (algorithm == SHA256) {
 				t.Errorf("to %s with %s: %q", host, algorithm, b.warnings)
 			}
+		}
+	}
+}
+
+// TestCopyIsCheckedAgainstTheDigestOfItsSource: the driver compares nothing then, so a spoilt copy must be found here.
+func TestCopyIsCheckedAgainstTheDigestOfItsSource(t *testing.T) {
+	for _, host := range []spec.Address{"host.a", "host.b"} {
+		b := newBench(t)
+		req := b.request(host, folder)
+		want, err := b.Read(t.Context(), req.From.Files[0].At, Pieces)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.From.Digest, req.Exact = want.Digest, true
+		b.sent = func(sent hypervisor.SendRequest) {
+			err := b.world.OpenDirect(host.Short()).UploadVolume(t.Context(), folder, sent.To, strings.NewReader("?"), 1, nil)
+			if err != nil || !sent.CallerVerifies {
+				t.Errorf("to %s, the driver was to compare too, or the copy wasn't spoilt: %v", host, err)
+			}
+		}
+		if err := b.Run(t.Context(), req); err != nil {
+			t.Fatal(err)
+		}
+		b.wantWarning("the copy has another checksum")
+		if got, err := b.Read(t.Context(), req.To, Pieces); err != nil || got.Digest != want.Digest {
+			t.Errorf("to %s, the copy has the digest %s: %v", host, got.Digest, err)
 		}
 	}
 }

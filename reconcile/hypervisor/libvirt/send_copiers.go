@@ -24,10 +24,10 @@ func (s *sending) sendRange(ctx context.Context, r hypervisor.Range) error {
 	if err != nil {
 		return err
 	}
-	bySums := !s.IsLocal() && min(int64(allocated), r.Length) > worthSums
+	bySums := !s.CallerVerifies && !s.IsLocal() && min(int64(allocated), r.Length) > worthSums
 	compare := func(dom golibvirt.Domain, to sendTarget) error { return s.compare(ctx, dom, to, r.Offset, r.Length) }
 	err = s.onCopiers(r.Offset, r.Length, func(dom golibvirt.Domain, to sendTarget) error {
-		if err := s.mirror(ctx, dom, to, r.Length); err != nil || bySums {
+		if err := s.mirror(ctx, dom, to, r.Length); err != nil || bySums || s.CallerVerifies {
 			return err
 		}
 		return compare(dom, to)
