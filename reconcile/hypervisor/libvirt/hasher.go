@@ -12,6 +12,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
@@ -173,10 +174,24 @@ func (h *host) writtenHasher(ctx context.Context, qemu storagexml.Monitor, node 
 }
 
 // checkedBytes is how much of what is written gets one checksum, and checkedAtOnce how many such pieces are under way.
+// Pieces are long, because QEMU reads each command byte by byte, which costs as much as hashing 2 MiB.
 const (
-	checkedBytes  = 4 << 20
-	checkedAtOnce = 8
+	checkedBytes  = pieceBytes
+	checkedAtOnce = 3
 )
+
+// eachChunk calls write for the chunks of a piece that begins at an offset, for several of them at once.
+func eachChunk(piece []byte, offset, chunkBytes int64, write func(chunk []byte, at int64) error) error {
+	writes, failed := errgroup.WithContext(context.Background())
+	writes.SetLimit(servedChunks / checkedAtOnce)
+	for chunk := range slices.Chunk(piece, int(chunkBytes)) {
+		if at := offset; failed.Err() == nil {
+			writes.Go(func() error { return write(chunk, at) })
+		}
+		offset += chunkBytes
+	}
+	return writes.Wait()
+}
 
 // checker verifies what was written to a volume. It is safe for concurrent use.
 type checker struct {

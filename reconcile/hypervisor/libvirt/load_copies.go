@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync/atomic"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -211,12 +210,12 @@ func (w *comparingWriter) sendBatch() error {
 	}
 	return w.start(int64(len(data)), func() error {
 		defer func() { w.spare <- data[:0] }()
-		next := at
-		for chunk := range slices.Chunk(data, servedChunkBytes) {
-			if _, err := w.to.WriteAt(chunk, next); err != nil {
-				return err
-			}
-			next += int64(len(chunk))
+		err := eachChunk(data, at, servedChunkBytes, func(chunk []byte, at int64) error {
+			_, err := w.to.WriteAt(chunk, at)
+			return err
+		})
+		if err != nil {
+			return err
 		}
 		return w.compare(data, at)
 	})

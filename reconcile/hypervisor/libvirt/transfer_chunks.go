@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -112,7 +111,7 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		buffers <- nil
 	}
 	for isEnded := false; !isEnded && at < end; {
-		at += u.skipHole(at, size, end)
+		at += u.skipHole(at, by.chunkBytes, end)
 		buffer, offset, length := <-buffers, at, min(size, end-at)
 		if failed.Err() != nil {
 			break
@@ -134,7 +133,7 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		group.Go(func() error {
 			defer func() { buffers <- buffer }()
 			err := u.writeChecked(by, to, checks, buffer[:n], offset)
-			if err == nil && offset > 0 && offset%flushedBytes == 0 {
+			if err == nil && offset >= flushedBytes && offset%flushedBytes < size {
 				return to.Flush()
 			}
 			return err
@@ -152,21 +151,29 @@ func (u *upload) skipHole(at, unit, end int64) int64 {
 	return u.source.skipHole(unit, end-at-1)
 }
 
-// writeChecked writes some chunks, and verifies them if that is needed.
+// writeChecked writes some chunks. If that is needed, it verifies them, except for the holes that it has left.
 func (u *upload) writeChecked(by way, to volumeBytes, checks *checker, p []byte, offset int64) error {
-	at, isNewHole := offset, true
-	for chunk := range slices.Chunk(p, int(by.chunkBytes)) {
-		isNew, err := u.writeChunk(by, to, chunk, at)
-		if err != nil {
-			return err
+	isWritten := make([]bool, (int64(len(p))+by.chunkBytes-1)/by.chunkBytes)
+	err := eachChunk(p, offset, by.chunkBytes, func(chunk []byte, at int64) error {
+		isNewHole, err := u.writeChunk(by, to, chunk, at)
+		isWritten[(at-offset)/by.chunkBytes] = !isNewHole
+		return err
+	})
+	if err != nil || !u.isCompared && !by.hidesErrors {
+		return err
+	}
+	for n := 0; n < len(isWritten) && err == nil; n++ {
+		begin := int64(n) * by.chunkBytes
+		for n < len(isWritten) && isWritten[n] {
+			n++
 		}
-		at, isNewHole = at+int64(len(chunk)), isNewHole && isNew
+		run, at := p[begin:min(int64(n)*by.chunkBytes, int64(len(p)))], offset+begin
+		holes := holeFinder{volume: to, length: at + int64(len(run))}
+		if len(run) > 0 && !(by.hasHoles && isZeros(run) && holes.isHole(at, int64(len(run)))) {
+			err = checks.check(run, at)
+		}
 	}
-	holes := holeFinder{volume: to, length: at}
-	if isNewHole || !u.isCompared && !by.hidesErrors || by.hasHoles && isZeros(p) && holes.isHole(offset, at-offset) {
-		return nil
-	}
-	return checks.check(p, offset)
+	return err
 }
 
 // newTables is more than the tables of an empty qcow2 disk take, which are all that a new file has.
