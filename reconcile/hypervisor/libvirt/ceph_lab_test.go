@@ -57,6 +57,7 @@ func TestCeph(t *testing.T) {
 	t.Run("Staging", c.testUpload)
 	t.Run("Clones", c.testClones)
 	t.Run("Holes", c.testHoles)
+	t.Run("SkippedHoles", c.testSkippedHoles)
 	t.Run("LargerTarget", c.testLargerTarget)
 	t.Run("Scans", c.testScans)
 	t.Run("Hang", c.testHang)
@@ -235,6 +236,38 @@ func (c cephLab) testHoles(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 	must(t, host.DeleteVolume(ctx, hypervisor.Pool{Path: local.Inside}, "np-holes"))
+}
+
+// testSkippedHoles copies a large volume into files, while its guest runs and while it is off. Tables for its holes
+// would take 16 MiB.
+func (c cephLab) testSkippedHoles(t *testing.T) {
+	const size = 128 << 30
+	ctx, host, local := t.Context(), c.open(t, 0), c.lab.Hosts[0].Local
+	disk, pool := c.create(t, host, "large", ""), hypervisor.Pool{Path: local.Inside}
+	must(t, host.ResizeVolume(ctx, c.pool, "large", size))
+	must(t, errorOf(host.EnsurePool(ctx, pool)))
+	id := c.define(t, host, disk)
+	must(t, host.StartDomain(ctx, id))
+	c.lab.Virsh("kvm1", "qemu-monitor-command", id, "--hmp", // Ceph's cache in QEMU may still have this.
+		`qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend "write -P 1 100G 3M"`)
+	copyAndCheck := func(what string, copyTo func(file string) error) {
+		v, err := createTemporary(t, host, pool, hypervisor.VolumeSpec{Format: "qcow2", Bytes: size})
+		must(t, err)
+		must(t, copyTo(v.Path))
+		c.lab.Exec("kvm1", "qemu-io", "-r", "-c", "read -P 1 100G 3M", "-c", "read -P 0 102403M 5M", v.Path)
+		if v, err = host.GetVolume(ctx, pool, v.Name); err != nil || v.FileBytes > 8<<20 {
+			t.Errorf("%s has %d bytes: %v", what, v.FileBytes, err)
+		}
+	}
+	copyAndCheck("a running guest's copy", func(file string) error {
+		return errorOf(host.CopyDisk(ctx, id, disk, file, 0, nil))
+	})
+	must(t, host.DestroyDomain(ctx, id))
+	copyAndCheck("a conversion", func(file string) error {
+		return host.CopyVolume(ctx, id, hypervisor.VolumeCopy{
+			From: hypervisor.Content{Path: disk, Format: "raw"}, To: hypervisor.Content{Path: file, Format: "qcow2"}, Bytes: size,
+		}, nil)
+	})
 }
 
 // testLargerTarget moves a disk into a larger volume, as a logical one often is.

@@ -36,7 +36,7 @@ func (h *host) copyActiveDisk(
 	if traits := hypervisor.TypeOf(to).Traits(); !traits.Files { // A backup job can't write there.
 		return h.mirrorDisk(ctx, dom, disk.dev, hypervisor.Content{Path: to, Format: traits.Format}, progress)
 	}
-	push, err := h.preparePush(ctx, dom, []backupCopy{{openDisk: disk, to: to}})
+	push, err := h.preparePush(ctx, dom, []backupCopy{{openDisk: disk, to: to, speed: bytesPerSecond}})
 	if err != nil {
 		return false, err
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // A job that copies a whole disk visits each hole, and notes it in the target as zeros. That takes minutes and 128 MiB
-// for each TiB. So a large file gets a job in pull mode instead, whose scratch file is the target. QEMU serves that as
+// for each TiB. So a large disk gets a job in pull mode instead, whose scratch file is the target. QEMU serves that as
 // an overlay of the disk, which shows the job's instant. The controller asks where it has data, and has QEMU cache
 // that in the overlay. The target then has all data, and its holes read as zeros. It must be new, because whatever it
 // has already passes for a block that the job has saved.
@@ -31,7 +31,7 @@ type pushing struct {
 	socket string // of the job's NBD server, if it is in pull mode
 }
 
-// preparePush chooses the job for vetted copies. All whole copies of files skip their holes if one of them is large.
+// preparePush chooses the job for vetted copies. All that may skip their holes do so if one of them is large.
 func (h *host) preparePush(ctx context.Context, dom golibvirt.Domain, copies []backupCopy) (*pushing, error) {
 	p := &pushing{h: h, dom: dom, copies: copies}
 	var isWorthIt bool
@@ -51,9 +51,11 @@ func (h *host) preparePush(ctx context.Context, dom golibvirt.Domain, copies []b
 	return p, err
 }
 
-// maySkipHoles is false for Ceph and LVM, where QEMU may see none.
+// maySkipHoles is false for LVM, which has none. QEMU may see none in Ceph either, and a limit would then count all
+// zeros as data.
 func (c backupCopy) maySkipHoles() bool {
-	return c.since == "" && hypervisor.TypeOf(c.Path).Traits().Files
+	traits := hypervisor.TypeOf(c.Path).Traits()
+	return c.since == "" && (traits.Files || traits.Thin && c.speed == 0)
 }
 
 // vetSkipping reports whether a large copy may skip its holes. If so, it has set node in all.
