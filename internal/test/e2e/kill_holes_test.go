@@ -43,12 +43,20 @@ func TestKilledWhileSkippingHoles(t *testing.T) {
 	domain, files := f.instance(db).Domain, len(f.files())
 	hasJob := func() bool { return strings.Contains(f.lab.Virsh("kvm1", "domjobinfo", domain), "Backup") }
 	p := f.begin("snapshot", "-all-disks", "-name", "s", "-auto-approve", db)
-	if !tooltest.Until(10*time.Millisecond, patience, hasJob) {
+	// The job needs a thousand requests of novaplan, which runs only for moments until the job is seen.
+	isHeldInJob := func() bool {
+		if p.signal(syscall.SIGSTOP); hasJob() {
+			return true
+		}
+		p.signal(syscall.SIGCONT)
+		return false
+	}
+	if !tooltest.Until(10*time.Millisecond, patience, isHeldInJob) {
 		t.Fatal("no job was seen")
 	}
 	p.signal(syscall.SIGKILL)
 	if p.wait(); !hasJob() {
-		t.Skip("the copy was quicker than the kill")
+		t.Fatal("the job has not outlived novaplan")
 	}
 	f.writeTo(db, 1, "write -P 2 500G 256M") // The job saves the old blocks in its copy.
 	f.apply()
