@@ -50,6 +50,12 @@ truncate -s 256G $0
 mke2fs -qF -t ext4 -i 8192 -O ^has_journal -d $0.files $0 $((2 * $1))M
 rm -r $0.files`
 
+// overLoopback copies the qcow2 file $0 through the TCP port $1.
+const overLoopback = `qemu-nbd -r -f qcow2 -b 127.0.0.1 -p $1 --pid-file $0.pid $0 &
+until [ -s $0.pid ]; do kill -0 $!; sleep 0.1; done
+qemu-img convert -O qcow2 nbd://127.0.0.1:$1 $0.copy
+wait`
+
 // copyCost is what a command has cost its own process and the hosts. The bytes are multiples of the disk's data.
 type copyCost struct {
 	name         string
@@ -58,9 +64,9 @@ type copyCost struct {
 }
 
 // measureCopies copies a disk with about that many MiB of files in each way, and compares the results by content. The
-// first cost is that of qemu-img.
+// first costs are those of plain tools.
 func measureCopies(t *testing.T, mebibytes int) (dataBytes int64, all []copyCost) {
-	tooltest.Need(t, "mke2fs")
+	tooltest.Need(t, "mke2fs", "openssl")
 	const db = "instance.db"
 	f, work := newCounterFleet(t, 2, ""), t.TempDir()
 	f.edit("hosts.np.hcl", "  bridge_mappings", "  capacity { disk = \"100TiB\" }\n  bridge_mappings")
@@ -99,6 +105,10 @@ func measureCopies(t *testing.T, mebibytes int) (dataBytes int64, all []copyCost
 		f.write("instances.np.hcl", fmt.Sprintf(withRealFiles, f.lab.CounterImage(), source, place))
 	}
 	measure("`qemu-img convert`", func() { f.runHere("qemu-img", "convert", "-O", "qcow2", source, converted) })
+	measure("`qemu-img compare`", func() { f.runHere("qemu-img", "compare", source, converted) })
+	measure("`openssl sha256`", func() { f.runHere("openssl", "sha256", converted) })
+	port := tooltest.ReservePort()
+	measure("`qemu-img convert` from `qemu-nbd`", func() { f.runHere("sh", "-ec", overLoopback, converted, port) })
 	declare(fmt.Sprintf("folder = %q", filepath.Join(work, "backups")))
 	f.must(os.Mkdir(filepath.Join(work, "backups"), 0o700))
 	run("import of the raw file", db, "apply")
