@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -110,7 +111,7 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 	for range parallel {
 		buffers <- nil
 	}
-	for isEnded := false; !isEnded && at < end; {
+	for isEnded, unflushed := false, int64(0); !isEnded && at < end; {
 		at += u.skipHole(at, by.chunkBytes, end)
 		buffer, offset, length := <-buffers, at, min(size, end-at)
 		if failed.Err() != nil {
@@ -119,27 +120,45 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		if buffer == nil {
 			buffer = make([]byte, wholeSectors(length))
 		}
-		n, err := io.ReadFull(u.content, buffer[:length])
+		n, hole, err := u.readPiece(buffer[:length], at, by.chunkBytes, end)
 		if u.source.failure() != nil || errors.Is(err, context.Canceled) {
 			return at, cmp.Or(group.Wait(), err, u.source.failure())
 		}
-		if isEnded, at = err != nil, at+int64(n); n == 0 {
+		if isEnded, at = err != nil, at+int64(n)+hole; n == 0 {
 			break
 		}
 		if !u.to.isFile() && u.to.ref.Name == "" { // Ceph's volumes are read in whole sectors.
 			clear(buffer[n:wholeSectors(int64(n))])
 			n = int(wholeSectors(int64(n)))
 		}
+		isFlushed := unflushed >= flushedBytes
+		unflushed = unflushed%flushedBytes + int64(n)
 		group.Go(func() error {
 			defer func() { buffers <- buffer }()
 			err := u.writeChecked(by, to, checks, buffer[:n], offset)
-			if err == nil && offset >= flushedBytes && offset%flushedBytes < size {
+			if err == nil && isFlushed {
 				return to.Flush()
 			}
 			return err
 		})
 	}
 	return at, group.Wait()
+}
+
+// readPiece fills p with the content at an offset, or stops early after it has passed over a hole of that many bytes.
+func (u *upload) readPiece(p []byte, at, chunkBytes, end int64) (n int, hole int64, err error) {
+	for chunk := range slices.Chunk(p, int(chunkBytes)) {
+		if n > 0 {
+			if hole = u.skipHole(at+int64(n), chunkBytes, end); hole > 0 {
+				break
+			}
+		}
+		read, err := io.ReadFull(u.content, chunk)
+		if n += read; err != nil {
+			return n, 0, err
+		}
+	}
+	return n, hole, nil
 }
 
 // skipHole passes over a hole of the source at an offset, if that is beyond the former end of a file. It leaves the

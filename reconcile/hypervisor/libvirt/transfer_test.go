@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -298,16 +299,28 @@ func (r *holeyReader) SkipHole(unit, most int64) (int64, error) {
 	return n, nil
 }
 
-// TestUploadSkipsTheHolesOfItsSource, except where the file has had other bytes.
+// TestUploadSkipsTheHolesOfItsSource, except where the file has had other bytes. They aren't hashed either.
 func TestUploadSkipsTheHolesOfItsSource(t *testing.T) {
-	data := make([]byte, 20<<20)
-	data[9<<20+5] = 1
-	source, file := &holeyReader{rest: data}, &memoryFile{content: bytes.Repeat([]byte{9}, 1<<20+1)}
-	u := newUpload(t.Context(), source, int64(len(data)), nil)
-	u.to, u.isCompared = transferred{path: "/pool/data", length: int64(len(file.content))}, true
-	err := cmp.Or(u.run(file.way()), u.checkNothingIsLeft())
-	if err != nil || !bytes.Equal(file.content, data) || source.read != 4<<20 || file.written != 1<<20+64<<10 {
-		t.Errorf("%d bytes were read and %d written: %v", source.read, file.written, err)
+	for _, isHashed := range []bool{false, true} {
+		data := make([]byte, 20<<20)
+		data[9<<20+5] = 1
+		source, file := &holeyReader{rest: data}, &memoryFile{content: bytes.Repeat([]byte{9}, 1<<20+1)}
+		u, by := newUpload(t.Context(), source, int64(len(data)), nil), file.way()
+		u.to, u.isCompared = transferred{path: "/pool/data", length: int64(len(file.content))}, true
+		var hashed atomic.Int64
+		if isHashed {
+			by.hash = func(offset, length int64) (string, error) {
+				hashed.Add(length)
+				piece := make([]byte, length)
+				_, err := file.ReadAt(piece, offset)
+				return anyFrames.sum(piece), err
+			}
+		}
+		err := cmp.Or(u.run(by), u.checkNothingIsLeft())
+		if err != nil || !bytes.Equal(file.content, data) || source.read != 4<<20 || file.written != 1<<20+64<<10 ||
+			isHashed && hashed.Load() != 4<<20-hypervisor.HeadBytes {
+			t.Errorf("%d bytes were read, %d written and %d hashed: %v", source.read, file.written, hashed.Load(), err)
+		}
 	}
 }
 
