@@ -26,6 +26,7 @@ func TestKVMVolumeGroups(t *testing.T) {
 	runChecks(t, "-lvm", []check{
 		{"lvm-groups", makeGroups}, {"lvm-unsafe", unsafeGroups}, {"lvm-sanlock", leaseGroups},
 		{"lvm-driver", sharedGroupDriver}, {"lvm-conformance", groupsConform}, {"lvm-create", createInGroups},
+		{"lvm-copies", copiesOnGroup},
 		{"lvm-twice", secondStart}, {"lvm-adopt", adoptOnVolume}, {"lvm-drain", drainGroups}, {"lvm-grow", growVolume},
 		{"lvm-move", moveThroughDirectory}, {"lvm-kill", killInMidFill}, {"lvm-dead", deadManager},
 		{"lvm-back", managerReturns}, {"lvm-steps", killsInGroups}, {"lvm-empty", emptyGroups},
