@@ -240,7 +240,7 @@ type Migration interface {
 	FindRoute(ctx context.Context, req RouteRequest) (Route, error)
 	// SendVolume copies a volume that nothing writes to into another, byte for byte, and compares the two. To another
 	// host it takes the route of migrations; unless that is encrypted, this host must be able to log in to the other.
-	// The hosts compare checksums if they can, so that the data crosses the network once.
+	// The hosts compare checksums if they can, so that the data crosses the network once; see also CallerVerifies.
 	// It never creates a file. After ErrRefused the copy is incomplete and nothing writes to it. After ErrUnknown it
 	// may go on until the hosts notice that the caller has gone, or EndCopy is called on both with uuid, which is that
 	// of the volume's guest. progress may be nil.
