@@ -265,7 +265,8 @@ func (c cephLab) testSkippedHoles(t *testing.T) {
 	must(t, host.DestroyDomain(ctx, id))
 	copyAndCheck("a conversion", func(file string) error {
 		return host.CopyVolume(ctx, id, hypervisor.VolumeCopy{
-			From: hypervisor.Content{Path: disk, Format: "raw"}, To: hypervisor.Content{Path: file, Format: "qcow2"}, Bytes: size,
+			From: hypervisor.Content{Path: disk, Format: "raw"}, To: hypervisor.Content{Path: file, Format: "qcow2"},
+			Bytes: size,
 		}, nil)
 	})
 }
