@@ -111,8 +111,8 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 	for range parallel {
 		buffers <- nil
 	}
-	for isEnded := false; !isEnded && at < end; {
-		at += u.skipHole(at, size, end)
+	for isEnded, unflushed := false, int64(0); !isEnded && at < end; {
+		at += u.skipHole(at, by.chunkBytes, end)
 		buffer, offset, length := <-buffers, at, min(size, end-at)
 		if failed.Err() != nil {
 			break
@@ -120,27 +120,45 @@ func (u *upload) writeChunks(by way, to volumeBytes, at, end int64) (int64, erro
 		if buffer == nil {
 			buffer = make([]byte, wholeSectors(length))
 		}
-		n, err := io.ReadFull(u.content, buffer[:length])
+		n, hole, err := u.readPiece(buffer[:length], at, by.chunkBytes, end)
 		if u.source.failure() != nil || errors.Is(err, context.Canceled) {
 			return at, cmp.Or(group.Wait(), err, u.source.failure())
 		}
-		if isEnded, at = err != nil, at+int64(n); n == 0 {
+		if isEnded, at = err != nil, at+int64(n)+hole; n == 0 {
 			break
 		}
 		if !u.to.isFile() && u.to.ref.Name == "" { // Ceph's volumes are read in whole sectors.
 			clear(buffer[n:wholeSectors(int64(n))])
 			n = int(wholeSectors(int64(n)))
 		}
+		isFlushed := unflushed >= flushedBytes
+		unflushed = unflushed%flushedBytes + int64(n)
 		group.Go(func() error {
 			defer func() { buffers <- buffer }()
 			err := u.writeChecked(by, to, checks, buffer[:n], offset)
-			if err == nil && offset > 0 && offset%flushedBytes == 0 {
+			if err == nil && isFlushed {
 				return to.Flush()
 			}
 			return err
 		})
 	}
 	return at, group.Wait()
+}
+
+// readPiece fills p with the content at an offset, or stops early after it has passed over a hole of that many bytes.
+func (u *upload) readPiece(p []byte, at, chunkBytes, end int64) (n int, hole int64, err error) {
+	for chunk := range slices.Chunk(p, int(chunkBytes)) {
+		if n > 0 {
+			if hole = u.skipHole(at+int64(n), chunkBytes, end); hole > 0 {
+				break
+			}
+		}
+		read, err := io.ReadFull(u.content, chunk)
+		if n += read; err != nil {
+			return n, 0, err
+		}
+	}
+	return n, hole, nil
 }
 
 // skipHole passes over a hole of the source at an offset, if that is beyond the former end of a file. It leaves the
@@ -152,21 +170,29 @@ func (u *upload) skipHole(at, unit, end int64) int64 {
 	return u.source.skipHole(unit, end-at-1)
 }
 
-// writeChecked writes some chunks, and verifies them if that is needed.
+// writeChecked writes some chunks. If that is needed, it verifies them, except for the holes that it has left.
 func (u *upload) writeChecked(by way, to volumeBytes, checks *checker, p []byte, offset int64) error {
-	at, isNewHole := offset, true
-	for chunk := range slices.Chunk(p, int(by.chunkBytes)) {
-		isNew, err := u.writeChunk(by, to, chunk, at)
-		if err != nil {
-			return err
+	isWritten := make([]bool, (int64(len(p))+by.chunkBytes-1)/by.chunkBytes)
+	err := eachChunk(p, offset, by.chunkBytes, func(chunk []byte, at int64) error {
+		isNewHole, err := u.writeChunk(by, to, chunk, at)
+		isWritten[(at-offset)/by.chunkBytes] = !isNewHole
+		return err
+	})
+	if err != nil || !u.isCompared && !by.hidesErrors {
+		return err
+	}
+	for n := 0; n < len(isWritten) && err == nil; n++ {
+		begin := int64(n) * by.chunkBytes
+		for n < len(isWritten) && isWritten[n] {
+			n++
 		}
-		at, isNewHole = at+int64(len(chunk)), isNewHole && isNew
+		run, at := p[begin:min(int64(n)*by.chunkBytes, int64(len(p)))], offset+begin
+		holes := holeFinder{volume: to, length: at + int64(len(run))}
+		if len(run) > 0 && !(by.hasHoles && isZeros(run) && holes.isHole(at, int64(len(run)))) {
+			err = checks.check(run, at)
+		}
 	}
-	holes := holeFinder{volume: to, length: at}
-	if isNewHole || !u.isCompared && !by.hidesErrors || by.hasHoles && isZeros(p) && holes.isHole(offset, at-offset) {
-		return nil
-	}
-	return checks.check(p, offset)
+	return err
 }
 
 // newTables is more than the tables of an empty qcow2 disk take, which are all that a new file has.
