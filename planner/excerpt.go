@@ -11,10 +11,11 @@ import (
 )
 
 // Excerpt narrows a record and its observation to what matters for some guests and hosts; see state.State.Excerpt.
-// Every host stays, without the domains of the guests that were left out. It returns false for a proposal, and while
-// the record may lack guests, because it takes all domains to tell which.
+// Every host stays, without the domains of the guests that were left out. It returns false for a proposal, and where
+// any domain may matter: while the record may lack guests, and once guests were asked which addresses they use.
 func Excerpt(st state.State, obs *observed.Fleet, about []spec.Address) (state.State, *observed.Fleet, bool) {
-	if len(about) == 0 || obs == nil || st.Desired == nil || st.Desired.Base != nil || mayLackGuests(st) {
+	if len(about) == 0 || obs == nil || st.Desired == nil || st.Desired.Base != nil || len(obs.Sightings) > 0 ||
+		mayLackGuests(st) {
 		return st, obs, false
 	}
 	about, near := slices.Clone(about), map[spec.Address]bool{}

@@ -1,18 +1,20 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
+	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/test/tooltest/property"
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -38,7 +40,7 @@ func tieAtRandom(r *rapid.T, s *spec.Spec) *spec.Spec {
 	})
 }
 
-// A command gets the same plan from an excerpt as from the whole fleet, also amid other work.
+// A command or a client gets the same plan from an excerpt as from the whole fleet, also amid other work.
 func TestExcerptsChangeNoPlan(t *testing.T) {
 	tier.Of(t, tier.Quick, tier.All)
 	asks := []plan.Ask{
@@ -46,6 +48,7 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 		{Action: plan.AskMigrate}, {Action: plan.AskMigrate, Cold: true}, {Action: plan.AskSnapshot, Name: "s"},
 		{Action: plan.AskBackup},
 	}
+	decided := map[state.Action]int{}
 	property.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
 		w := newTestFleet(r, s)
@@ -59,33 +62,65 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 				}
 			}
 		}
+		compare := func(guest spec.Address, asks ...plan.Ask) {
+			o := plan.Options{About: []spec.Address{guest}, Asks: asks, LeavesOthers: true, Leave: []string{plan.ReasonBackup}}
+			for _, op := range compareWithWhole(r, w, o) {
+				decided[op.Action]++
+			}
+		}
 		for _, in := range w.st.Instances.All() {
 			for _, ask := range asks {
 				ask.Instance = in.Address
-				compareWithWhole(r, w, plan.Options{Asks: []plan.Ask{ask}, LeavesOthers: true,
-					Leave: []string{plan.ReasonBackup}})
+				compare(in.Address, ask)
 			}
 		}
+		// A client's edit is in force before anything is planned for it.
+		was := slices.Clone(s.Instances)
+		s = mutate(r, s, 9)
+		w.approve(s, plan.Options{About: []spec.Address{"instance.none"}})
+		for _, in := range slices.Concat(was, s.Instances) {
+			compare(in.Address)
+		}
 	})
-}
-
-func compareWithWhole(r *rapid.T, w *testFleet, o plan.Options) {
-	guest := o.Asks[0].Instance
-	whole := Compute(w.st, w.obs, w.now(), o)
-	o.About = []spec.Address{guest}
-	narrow := Compute(w.st, w.obs, w.now(), o)
-	for _, op := range narrow.Operations { // As the controller does once it knows the destination.
-		if op.To != "" {
-			o.About = append(o.About, op.To)
+	for _, action := range []state.Action{state.Reboot, state.Migrate, state.Create, state.Terminate} {
+		if decided[action] == 0 && !t.Failed() {
+			t.Errorf("no excerpt has decided to %s", action)
 		}
 	}
-	narrow = Compute(w.st, w.obs, w.now(), o)
-	for _, p := range []*plan.Plan{whole, narrow} {
-		isOfOther := func(m plan.Message) bool { return m.Address != guest && !m.Blocks }
-		p.Warnings, p.Errors = slices.DeleteFunc(p.Warnings, isOfOther), slices.DeleteFunc(p.Errors, isOfOther)
+}
+
+// compareWithWhole checks that the plan from an excerpt is that of the whole fleet, and returns its operations. It
+// returns none if Compute would go on with the whole fleet.
+func compareWithWhole(r *rapid.T, w *testFleet, o plan.Options) []state.Operation {
+	whole, narrow := computeAll(w.st, w.obs, w.now(), o), &plan.Plan{}
+	for range 2 { // The controller plans again once it has read the destination.
+		for _, op := range narrow.Operations {
+			o.About = append(o.About, cmp.Or(op.To, op.From))
+		}
+		part, seen, _ := Excerpt(w.st, w.obs, o.About)
+		if narrow = computeAll(part, seen, w.now(), o); IsRefusal(narrow) || len(o.Asks) == 0 && !IsEveryday(narrow) {
+			return nil
+		}
+		for _, p := range []*plan.Plan{whole, narrow} {
+			isOfOther := func(m plan.Message) bool { return m.Address != o.About[0] && !m.Blocks }
+			p.Warnings, p.Errors = slices.DeleteFunc(p.Warnings, isOfOther), slices.DeleteFunc(p.Errors, isOfOther)
+		}
+		if diff := gocmp.Diff(whole, narrow, cmpopts.EquateEmpty()); diff != "" {
+			r.Fatalf("%v %+v: %s", o.About, o.Asks, diff)
+		}
 	}
-	if diff := cmp.Diff(whole, narrow, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(plan.Plan{}, "Answers")); diff != "" {
-		r.Fatalf("%+v: %s", o.Asks[0], diff)
+	return narrow.Operations
+}
+
+// A guest that is older than its network's cidr has no recorded address.
+func TestNoExcerptOnceGuestsHaveToldTheirAddresses(t *testing.T) {
+	s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
+	w := newTestFleet(t, s)
+	w.converge(s)
+	a, _ := w.st.Instances.Get("instance.a")
+	w.obs.Sightings = map[spec.Address][]observed.Sighting{a.Host: {{UUID: a.UUID, MAC: a.NICs[0].MAC, IP: "10.0.0.9"}}}
+	if _, seen, _ := Excerpt(w.st, w.obs, []spec.Address{"instance.b"}); len(seen.Hosts[a.Host].Domains) != 1 {
+		t.Error("the domain that uses the address is left out, so the address could be given to another guest")
 	}
 }
 

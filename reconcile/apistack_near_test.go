@@ -43,7 +43,7 @@ func (f *clientFleet) launchOnLAN() string {
 }
 
 func TestAClientsRequestsCallOnlyTheirHosts(t *testing.T) {
-	tier.Of(t, tier.All)
+	tier.Of(t, tier.CI)
 	calls := map[int][3]int{}
 	for _, hosts := range []int{3, 30} {
 		withClientBeside(t, hosts, func(f *clientFleet) {
@@ -71,7 +71,7 @@ func TestAClientsRequestsCallOnlyTheirHosts(t *testing.T) {
 }
 
 func TestANewServerGetsNoAddressOfAGuestThatThePlanLeftOut(t *testing.T) {
-	tier.Of(t, tier.All)
+	tier.Of(t, tier.CI)
 	withClientBeside(t, 5, func(f *clientFleet) {
 		s := f.becomes(f.launchOnLAN(), "ACTIVE")
 		for _, in := range f.rec.State().Instances.All() {
@@ -83,7 +83,7 @@ func TestANewServerGetsNoAddressOfAGuestThatThePlanLeftOut(t *testing.T) {
 }
 
 func TestAClientDoesNotWaitForAnotherHost(t *testing.T) {
-	tier.Of(t, tier.All)
+	tier.Of(t, tier.CI)
 	withClientBeside(t, 3, func(f *clientFleet) {
 		f.world.SetCondition("kvm3", sim.Hung) // The first server is on kvm1, and the next goes to kvm2.
 		defer f.world.SetCondition("kvm3", sim.Up)

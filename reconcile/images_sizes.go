@@ -18,7 +18,7 @@ func (c *Controller) startSizeLookups(
 	var asking sync.WaitGroup
 	var mu sync.Mutex
 	seen := map[spec.Address]observed.Image{}
-	if c.opts.Sizes != nil && !opts.Destroy && len(opts.About) == 0 { // A command about a few guests creates none.
+	if c.opts.Sizes != nil && !opts.Destroy && len(opts.About) == 0 { // That takes a look at every guest.
 		for _, image := range imagesToUpload(c.rec.State(), c.wholeWith(desired)) {
 			if image.LacksVerification() { // The plan may refuse it, and then nothing should have asked for it.
 				continue

@@ -44,15 +44,8 @@ func (c *Controller) narrowRequest(
 	needed := st.HostsAmong(about)
 	if watched != nil {
 		needed = append(needed, formerHosts(st, watched, needed)...)
-		if len(about) <= maxSpotChecks {
-			request.Guests = []*state.Instance{} // A new guest has no files to check.
-		}
-		for i := 0; i < len(about) && request.Guests != nil; i++ {
-			if in, ok := st.Instances.Get(string(about[i])); ok {
-				request.Guests = append(request.Guests, in)
-			}
-		}
 	}
+	all := len(request.Hosts)
 	request.Needed = needed
 	request.Hosts = slices.DeleteFunc(slices.Clone(request.Hosts), func(h *spec.Host) bool {
 		if slices.Contains(needed, h.Address) {
@@ -61,6 +54,16 @@ func (c *Controller) narrowRequest(
 		at, wasLate := c.late.Load(h.Address)
 		return watched != nil || wasLate && time.Since(at.(time.Time)) < lateMemory
 	})
+	// An observation of all hosts replaces the last one, so it needs the listings.
+	if watched == nil || len(request.Hosts) == all || len(about) > maxSpotChecks {
+		return
+	}
+	request.Guests = []*state.Instance{} // A new guest has no files to check.
+	for _, a := range about {
+		if in, ok := st.Instances.Get(string(a)); ok {
+			request.Guests = append(request.Guests, in)
+		}
+	}
 }
 
 // hasTopology reports whether the record has the topology of one of the hosts, which an observation must not drop.

@@ -185,3 +185,13 @@ func TestStartDoesNotWaitForAHostThatIsKnownToHang(t *testing.T) {
 		}
 	})
 }
+
+func TestAGlanceAtAllHostsKeepsTheListings(t *testing.T) {
+	withWatchedFleet(t, 2, true, func(f *fleet) {
+		files := len(f.c.LastObservation().Written)
+		_, err := f.c.Glance(f.t.Context(), nil, f.spec.Hosts[0].Address, f.spec.Hosts[1].Address, "instance.vm[0]")
+		if f.must(err); files == 0 || len(f.c.LastObservation().Written) != files {
+			t.Errorf("the last observation had %d files, and has %d", files, len(f.c.LastObservation().Written))
+		}
+	})
+}
