@@ -106,3 +106,34 @@ func (ld *loader) parseChunks(name string, chunks []chunk) bool {
 	workers.Wait()
 	return !failed.Load()
 }
+
+// WithoutOtherInstances returns a large file with the instance blocks blanked out that don't mention a label, so that an
+// editor needn't parse them. All else keeps its position, and an empty block stands for each run of blanked ones.
+func WithoutOtherInstances(src []byte, label string) []byte {
+	if len(src) < 64*chunkBytes {
+		return src
+	}
+	boundaries, exceeded, sure := scanSource(src, Limits{}.withDefaults())
+	if exceeded != nil || !sure {
+		return src
+	}
+	out, from, inRun := bytes.Clone(src), 0, false
+	for _, to := range append(boundaries, boundary{offset: len(src)}) {
+		item := out[from:to.offset]
+		from = to.offset
+		if !bytes.HasPrefix(item, []byte(instanceHead)) || bytes.Contains(item, []byte(label+`"`)) {
+			inRun = inRun && len(bytes.TrimSpace(item)) == 0
+			continue
+		}
+		for i, c := range item {
+			if c != '\n' {
+				item[i] = ' '
+			}
+		}
+		if !inRun {
+			copy(item, "other {}")
+		}
+		inRun = true
+	}
+	return out
+}

@@ -63,7 +63,7 @@ func (h *Handler) findFocus(sc scope.Scope, st state.State, desired *spec.Spec, 
 	}
 	for _, word := range words {
 		pattern := inventory.NewWord(word)
-		for _, a := range slices.Concat(index.search(pattern.Head), st.Residents(spec.Address(word))) {
+		for _, a := range slices.Concat(index.search(pattern), st.Residents(spec.Address(word))) {
 			if names := namesOf(st, wanted, a); (!sc.Selected || sc.Owns(a)) && pattern.MayMean(a, names) {
 				fitted[word], f.has[a] = true, true
 				addHost(names.Host)

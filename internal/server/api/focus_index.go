@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/inventory"
@@ -66,12 +67,16 @@ func namesOf(st state.State, wanted map[spec.Address]*spec.Instance, a spec.Addr
 	return names
 }
 
-// search returns the guests with a name that contains a text.
-func (x *nameIndex) search(text string) (found []spec.Address) {
+// search returns the guests that a word may stand for, and some others.
+func (x *nameIndex) search(word inventory.Word) (found []spec.Address) {
 	for from := 0; from < len(x.text); {
-		at := strings.Index(x.text[from:], text)
+		at := strings.Index(x.text[from:], word.Head)
 		if at < 0 {
 			break
+		}
+		if next := from + at + len(word.Head); word.IsPlain && next < len(x.text) && unicode.IsDigit(rune(x.text[next])) {
+			from += at + 1 // web-1 is the beginning of a tenth of all names.
+			continue
 		}
 		i, _ := slices.BinarySearch(x.ends, from+at+1)
 		found, from = append(found, x.guests[i]), x.ends[i]

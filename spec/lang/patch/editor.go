@@ -78,11 +78,13 @@ func keyOf(a spec.Address) cty.Value {
 	return value
 }
 
-// parse returns the body of a file, which is empty unless the file is in native syntax.
+// parse returns the body of a file, which is empty unless the file is in native syntax. It may lack the blocks of
+// other instances than the subject.
 func (e *editor) parse(name string) *hclsyntax.Body {
 	if e.parsed[name] == nil {
 		e.parsed[name] = &hclsyntax.Body{}
-		if f, diags := hclsyntax.ParseConfig(e.files[name], name, hcl.InitialPos); !diags.HasErrors() {
+		src := lang.WithoutOtherInstances(e.files[name], e.change.Address.Label())
+		if f, diags := hclsyntax.ParseConfig(src, name, hcl.InitialPos); !diags.HasErrors() {
 			e.parsed[name] = f.Body.(*hclsyntax.Body)
 		}
 	}

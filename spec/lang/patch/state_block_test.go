@@ -1,6 +1,7 @@
 package patch_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -118,5 +119,34 @@ func TestEstimatedEditStopsOneGuest(t *testing.T) {
 	}
 	if f = writeFolder(t, f.Dir, map[string]string{"more.np.hcl": out.Edits[0].Text}); stoppedIn(f) != "web-vm-1" {
 		t.Errorf("stopped are %q after %s", stoppedIn(f), out.Edits[0].Text)
+	}
+}
+
+// Most blocks of a large file aren't parsed for an edit.
+func TestEditsOfALargeFileAreThoseOfASmallOne(t *testing.T) {
+	block := func(i int) string {
+		return fmt.Sprintf("instance \"vm%d\" { # é\r\n  count = 2\r\n  flavor = flavor.s\r\n  image = image.i\r\n}\r\n\r\n", i)
+	}
+	var edited []string
+	for _, blocks := range []int{3, 1000} {
+		var rest strings.Builder
+		for i := 3; i < blocks; i++ {
+			rest.WriteString(block(i))
+		}
+		text := block(0) + block(1) + block(2) + rest.String()
+		f := writeFolder(t, t.TempDir(), map[string]string{"base.np.hcl": catalog + one, "f.np.hcl": text})
+		for _, address := range []spec.Address{"instance.vm1[1]", "instance.vm2"} {
+			var err error
+			if f, _, err = patch.SetState(t.Context(), f, lang.Options{}, address, spec.Stopped); err != nil {
+				t.Fatal(err)
+			}
+		}
+		edited = append(edited, strings.TrimSuffix(string(f.Saved()["f.np.hcl"]), rest.String()))
+		if isBlanked := string(lang.WithoutOtherInstances([]byte(text), "vm1")) != text; isBlanked != (blocks > 3) {
+			t.Errorf("a file of %d blocks was blanked: %t", blocks, isBlanked)
+		}
+	}
+	if edited[0] != edited[1] || strings.Count(edited[0], "stopped") != 2 {
+		t.Errorf("the small file became\n%s\nand the large one\n%.2000s", edited[0], edited[1])
 	}
 }

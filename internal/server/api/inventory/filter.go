@@ -114,16 +114,17 @@ type Word struct {
 	text string
 	// Head is its plain beginning. A guest that it stands for has that in its address, in one of its Names, or in such
 	// a name followed by a dot and its tenant.
-	Head string
+	Head    string
+	IsPlain bool // Head is all of it
 }
 
 // NewWord prepares a word for comparisons with the guests of a whole fleet.
 func NewWord(text string) Word {
 	local := string(spec.Address(text).Local())
 	if end := strings.IndexAny(local, `[*?\`); end >= 0 {
-		local = local[:end]
+		return Word{text, local[:end], false}
 	}
-	return Word{text, local}
+	return Word{text, local, true}
 }
 
 // MayMean reports whether any command may take the word for a guest: as a pattern, or as one of its spellings.
