@@ -53,7 +53,8 @@ func checkTiers(t *testing.T, p *plan.Plan, action state.Action, earlier, later 
 		}
 	}
 	if seen != n || links > 3*len(p.Operations) {
-		t.Errorf("%s: %d of %d wait for all others; %d operations have %d links", action, seen, n, len(p.Operations), links)
+		t.Errorf("%s: %d of %d wait for all others; %d operations have %d links",
+			action, seen, n, len(p.Operations), links)
 	}
 }
 

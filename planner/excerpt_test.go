@@ -63,7 +63,9 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 			}
 		}
 		compare := func(guest spec.Address, asks ...plan.Ask) {
-			o := plan.Options{About: []spec.Address{guest}, Asks: asks, LeavesOthers: true, Leave: []string{plan.ReasonBackup}}
+			o := plan.Options{
+				About: []spec.Address{guest}, Asks: asks, LeavesOthers: true, Leave: []string{plan.ReasonBackup},
+			}
 			for _, op := range compareWithWhole(r, w, o) {
 				decided[op.Action]++
 			}

@@ -49,7 +49,9 @@ func Explain(st state.State, obs *observed.Fleet, now time.Time, o plan.Options,
 }
 
 // explainAmong is Explain for all that it is given.
-func explainAmong(st state.State, obs *observed.Fleet, now time.Time, o plan.Options, address spec.Address) *Explanation {
+func explainAmong(
+	st state.State, obs *observed.Fleet, now time.Time, o plan.Options, address spec.Address,
+) *Explanation {
 	given := input.New(st, obs, now, o).Explaining(address)
 	have, recorded := st.Instances.Get(string(address))
 	shelved, isShelved := st.Shelved.Get(string(address))

@@ -19,7 +19,9 @@ func unknownImages(desired *spec.Spec, p *plan.Plan) (indexes []int) {
 }
 
 func reportsImage(p *plan.Plan, code string, image spec.Image) bool {
-	return slices.ContainsFunc(p.Errors, func(m plan.Message) bool { return m.Code == code && m.Address == image.Address })
+	return slices.ContainsFunc(p.Errors, func(m plan.Message) bool {
+		return m.Code == code && m.Address == image.Address
+	})
 }
 
 // resolveImageDigests fetches the unknownImages, and returns a copy of the spec with the digests that it has found.

@@ -172,7 +172,8 @@ func TestSharedPoolIsListedOnlyIfAGuestLacksSomething(t *testing.T) {
 func TestStartDoesNotWaitForAHostThatIsKnownToHang(t *testing.T) {
 	withWatchedFleet(t, 3, true, func(f *fleet) {
 		in, host := f.vm(0)
-		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: in.Address, Record: true}}}))
+		stop := plan.Ask{Action: plan.AskStop, Instance: in.Address, Record: true}
+		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{stop}}))
 		other := fmt.Sprint("kvm", host%3+1)
 		f.world.SetCondition(other, sim.Hung)
 		defer f.world.SetCondition(other, sim.Up)
@@ -181,7 +182,8 @@ func TestStartDoesNotWaitForAHostThatIsKnownToHang(t *testing.T) {
 		p, seen, err := f.c.Plan(f.t.Context(), nil,
 			plan.Options{Asks: []plan.Ask{{Action: plan.AskStart, Instance: in.Address}}})
 		if f.must(err); len(p.Operations) != 1 || len(seen.Fresh) != 1 || time.Since(began) > 3*time.Second {
-			t.Errorf("%d operations after %s, and these hosts were read: %v", len(p.Operations), time.Since(began), seen.Fresh)
+			t.Errorf("%d operations after %s, and these hosts were read: %v",
+				len(p.Operations), time.Since(began), seen.Fresh)
 		}
 	})
 }

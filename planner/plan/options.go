@@ -29,8 +29,8 @@ type Options struct {
 	Rehashed [][2]state.Fingerprint `json:"-"`
 	// Hold lists the instances and hosts about which nothing is decided.
 	Hold []spec.Address
-	// About, if set, lists the guests and hosts that the plan is about. With Asks, it is computed from an excerpt of the
-	// fleet if it can be. Without, every other instance is held.
+	// About, if set, lists the guests and hosts that the plan is about. Every other instance is held. A plan for
+	// Asks or for clients is computed from an excerpt of the fleet if it can be.
 	About []spec.Address `json:"-"`
 	// LeavesOthers is set if a controller runs all the time. A plan for some guests then doesn't show the approved
 	// operations of others, and its command doesn't wait for them.

@@ -16,8 +16,8 @@ import (
 // A listing of a shared pool costs as much as all its files. For a few guests it is enough to open theirs. A spot check
 // can only confirm that all is well: whatever else it finds is left to the listing.
 
-// spotCheck reports whether a shared directory was in order when it was last listed, is mounted on the host, and has the
-// files of those Guests that are there. If so, seen gets the pool's last figures. It fails only if the host doesn't
+// spotCheck reports whether a shared directory was in order when it was last listed, is mounted on the host, and has
+// the files of those Guests that are there. If so, seen gets the pool's last figures. It fails only if the host doesn't
 // respond.
 func (ob Observer) spotCheck(ctx context.Context, v *visit, seen *observedPool) (isWell bool, err error) {
 	confirmer, can := v.conn.(PoolConfirmer)
@@ -80,7 +80,8 @@ func checkChain(
 		found, err := conn.GetVolume(ctx, pool.port(), name)
 		if err == nil && strings.HasPrefix(name, imagePrefix) {
 			var marker hypervisor.Volume
-			if marker, err = conn.GetVolume(ctx, pool.port(), disk.MarkerOf(name)); disk.IsRefillingMarker(marker.Bytes) {
+			marker, err = conn.GetVolume(ctx, pool.port(), disk.MarkerOf(name))
+			if disk.IsRefillingMarker(marker.Bytes) {
 				return false, nil
 			}
 		}

@@ -281,7 +281,8 @@ func TestCopyIsCheckedAgainstTheDigestOfItsSource(t *testing.T) {
 		}
 		req.From.Digest, req.Exact = want.Digest, true
 		b.sent = func(sent hypervisor.SendRequest) {
-			err := b.world.OpenDirect(host.Short()).UploadVolume(t.Context(), folder, sent.To, strings.NewReader("?"), 1, nil)
+			err := b.world.OpenDirect(host.Short()).UploadVolume(
+				t.Context(), folder, sent.To, strings.NewReader("?"), 1, nil)
 			if err != nil || !sent.CallerVerifies {
 				t.Errorf("to %s, the driver was to compare too, or the copy wasn't spoilt: %v", host, err)
 			}

@@ -107,8 +107,8 @@ func (ld *loader) parseChunks(name string, chunks []chunk) bool {
 	return !failed.Load()
 }
 
-// WithoutOtherInstances returns a large file with the instance blocks blanked out that don't mention a label, so that an
-// editor needn't parse them. All else keeps its position, and an empty block stands for each run of blanked ones.
+// WithoutOtherInstances returns a large file with the instance blocks blanked out that don't mention a label, so that
+// an editor needn't parse them. All else keeps its position, and an empty block stands for each run of blanked ones.
 func WithoutOtherInstances(src []byte, label string) []byte {
 	if len(src) < 64*chunkBytes {
 		return src

@@ -74,7 +74,8 @@ func (x *nameIndex) search(word inventory.Word) (found []spec.Address) {
 		if at < 0 {
 			break
 		}
-		if next := from + at + len(word.Head); word.IsPlain && next < len(x.text) && unicode.IsDigit(rune(x.text[next])) {
+		next := from + at + len(word.Head)
+		if word.IsPlain && next < len(x.text) && unicode.IsDigit(rune(x.text[next])) {
 			from += at + 1 // web-1 is the beginning of a tenth of all names.
 			continue
 		}

@@ -111,7 +111,8 @@ func TestLookupsFollowTheRecordBothWays(t *testing.T) {
 	for i, from := range versions {
 		for k, to := range versions {
 			viewOf(shared, from, "").lookups()
-			if got, want := describe(viewOf(shared, to, "")), describe(viewOf(&Cloud{}, to, "")); !slices.Equal(got, want) {
+			got, want := describe(viewOf(shared, to, "")), describe(viewOf(&Cloud{}, to, ""))
+			if !slices.Equal(got, want) {
 				t.Errorf("from version %d to %d:\n%q\nwant\n%q", i, k, got, want)
 			}
 		}

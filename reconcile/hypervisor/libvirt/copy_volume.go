@@ -59,8 +59,11 @@ func (h *host) CopyVolume(
 // mirror gives the target the content of a disk, and checks it.
 func (c volumeCopy) mirror(ctx context.Context, from, to domainxml.CopierSource, bytes int64) error {
 	job := mirrorJob{bytes: bytes, skipsHoles: c.isBlank && c.Bytes > 0 && hypervisor.TypeOf(from.Path).Traits().Thin}
-	apart := c.h.apartIfOnCeph(ctx, "", from.Path) // A job that skips holes is steered from outside the copier's session.
-	err := c.h.withStaging(ctx, copierID(c.id), func(s staging) error { return s.fill(apart, from, to, job, c.reportJob) })
+	// A job that skips holes is steered from outside the copier's session.
+	apart := c.h.apartIfOnCeph(ctx, "", from.Path)
+	err := c.h.withStaging(ctx, copierID(c.id), func(s staging) error {
+		return s.fill(apart, from, to, job, c.reportJob)
+	})
 	if err != nil {
 		return err
 	}

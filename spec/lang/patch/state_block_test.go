@@ -125,7 +125,8 @@ func TestEstimatedEditStopsOneGuest(t *testing.T) {
 // Most blocks of a large file aren't parsed for an edit.
 func TestEditsOfALargeFileAreThoseOfASmallOne(t *testing.T) {
 	block := func(i int) string {
-		return fmt.Sprintf("instance \"vm%d\" { # é\r\n  count = 2\r\n  flavor = flavor.s\r\n  image = image.i\r\n}\r\n\r\n", i)
+		return fmt.Sprintf("instance \"vm%d\" { # é\r\n  count = 2\r\n  flavor = flavor.s\r\n"+
+			"  image = image.i\r\n}\r\n\r\n", i)
 	}
 	var edited []string
 	for _, blocks := range []int{3, 1000} {

@@ -81,6 +81,7 @@ func cancelledWithCause(r *wire.Result) []wire.Operation {
 	}
 	return slices.DeleteFunc(slices.Clone(r.Left), func(o wire.Operation) bool {
 		return o.Phase != string(state.Cancelled) || o.Error == "" || o.WasCancelledByHand() ||
-			o.Action == string(state.Barrier) || slices.ContainsFunc(o.After, func(id string) bool { return undone[id] })
+			o.Action == string(state.Barrier) ||
+			slices.ContainsFunc(o.After, func(id string) bool { return undone[id] })
 	})
 }

@@ -28,7 +28,8 @@ func FromFile[T any](c *Context, path string, read func(path string) T) T {
 	k := key{reflect.TypeFor[T](), path}
 	kept, _ := c.Read.Load(k)
 	was, ok := kept.(result)
-	if !ok || !os.SameFile(was.info, info) || was.info.Size() != info.Size() || !was.info.ModTime().Equal(info.ModTime()) {
+	if !ok || !os.SameFile(was.info, info) || was.info.Size() != info.Size() ||
+		!was.info.ModTime().Equal(info.ModTime()) {
 		was = result{info, read(path)}
 		c.Read.Store(k, was)
 	}

@@ -188,7 +188,9 @@ func (id *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed [
 }
 
 func reports(p *wire.Plan, code string, image spec.Address) bool {
-	return slices.ContainsFunc(p.Errors, func(m wire.Message) bool { return m.Code == code && m.Address == string(image) })
+	return slices.ContainsFunc(p.Errors, func(m wire.Message) bool {
+		return m.Code == code && m.Address == string(image)
+	})
 }
 
 // CacheDir returns the image store in the user's cache folder, which all spec folders share.

@@ -26,7 +26,9 @@ func ReadAccounts(s *spec.Spec) (all Accounts) {
 	for i := 0; s != nil && i < len(s.Instances); i++ {
 		in := &s.Instances[i]
 		userData, _ := in.UserData.Plain()
-		a := Account{Choice: readCloudConfig(userData).users(), Admin: in.Properties[adminUser], System: s.SystemImage(in)}
+		a := Account{
+			Choice: readCloudConfig(userData).users(), Admin: in.Properties[adminUser], System: s.SystemImage(in),
+		}
 		if in.State == spec.Rescued {
 			a.Rescue = in.RescueImage
 		}

@@ -22,7 +22,9 @@ func TestAccountsOutliveTheUserData(t *testing.T) {
 	if err != nil || json.Unmarshal(text, &kept) != nil || len(kept) != 4 || strings.Contains(string(text), "hunter2") {
 		t.Fatalf("%v: %s", err, text)
 	}
-	for name, want := range map[string]string{"a": "debian", "b": "ada", "c": "ops", "d": "alpine", "e": "debian", "f": ""} {
+	for name, want := range map[string]string{
+		"a": "debian", "b": "ada", "c": "ops", "d": "alpine", "e": "debian", "f": "",
+	} {
 		a := kept.Of("instance." + name)
 		if got := a.User(a.Image(""), nil); got != want {
 			t.Errorf("%s has the user %q, want %q", name, got, want)

@@ -160,7 +160,8 @@ func (r *request) namedInstances() (named []instance, err error) {
 	return named, nil
 }
 
-// someInstances is namedInstances. If the request names none, it returns those of some entries, and the terminated ones.
+// someInstances is namedInstances. If the request names none, it returns those of some entries, and the terminated
+// ones.
 func (r *request) someInstances(entries iter.Seq[*cloud.Entry]) (all []instance, err error) {
 	if all, err = r.namedInstances(); len(all) > 0 || err != nil {
 		return all, err
