@@ -72,3 +72,19 @@ func TestASiteStartsThroughABarrier(t *testing.T) {
 		s.checkTiersBooted(state.StartUp)
 	})
 }
+
+func TestServerCreatesNoGuestBeforeItsDependency(t *testing.T) {
+	withWatchedFleet(t, 2, true, func(f *fleet) {
+		f.wantInstances(6)
+		db, web := &f.spec.Instances[4], &f.spec.Instances[5]
+		db.Host, web.Host, web.DependsOn = f.spec.Hosts[0].Address, f.spec.Hosts[1].Address, []spec.Address{db.Address}
+		mend := f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "DefineDomain"})
+		f.tryToApply(time.Minute)
+		time.Sleep(time.Hour)
+		if status, _ := f.c.DriftStatus(); f.rec.State().Exists(web.Address) || len(status.Gaps) == 0 {
+			t.Fatalf("it waits for %q\n%s", status.Waits, f.dump())
+		}
+		mend()
+		f.timeUntil(3*time.Hour, "both guests", func() bool { return f.rec.State().Instances.Len() == 6 })
+	})
+}

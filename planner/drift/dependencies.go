@@ -1,6 +1,8 @@
 package drift
 
 import (
+	"slices"
+
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -37,6 +39,37 @@ func EarlyStarts(st state.State, seen *observed.Fleet, p *plan.Plan) map[spec.Ad
 	for i := range p.Operations {
 		if a := p.Operations[i].Instance; s.starts[a] && s.findMissing(a) != nil {
 			early[a] = s.findMissing(a)
+		}
+	}
+	return early
+}
+
+// EarlyCreates returns the guests that a plan would create although a dependency doesn't exist and isn't created, each
+// with that dependency. A plan has no operation for one whose create has just failed.
+func EarlyCreates(st state.State, p *plan.Plan) map[spec.Address]spec.Address {
+	created, hasDependencies := map[spec.Address]bool{}, false
+	for i := range p.Operations {
+		if op := &p.Operations[i]; op.Action == state.Create && st.Desired.Index.Instances[op.Instance] != nil {
+			created[op.Instance] = true
+			hasDependencies = hasDependencies || len(st.Desired.Index.Instances[op.Instance].DependsOn) > 0
+		}
+	}
+	if !hasDependencies {
+		return nil
+	}
+	absent := map[spec.Address]spec.Address{} // by their own addresses and those of their blocks
+	for i := range st.Desired.Spec.Instances {
+		if a := st.Desired.Spec.Instances[i].Address; !created[a] && !st.Exists(a) {
+			absent[a], absent[a.Block()] = a, a
+		}
+	}
+	early := map[spec.Address]spec.Address{}
+	for _, d := range st.Desired.Spec.Dependencies() {
+		at := slices.IndexFunc(d.On, func(name spec.Address) bool { return absent[name] != "" })
+		for i := 0; at >= 0 && i < len(d.By); i++ {
+			if a := d.By[i].Address; created[a] {
+				early[a] = absent[d.On[at]]
+			}
 		}
 	}
 	return early

@@ -335,7 +335,7 @@ func (r *repairRound) addressesToHold(st state.State, p *plan.Plan, out *repairR
 	for i := range p.Operations {
 		ops[p.Operations[i].ID] = &p.Operations[i]
 	}
-	hold := r.holdEarlyStarts(st, p, out)
+	hold := append(r.holdEarlyStarts(st, p, out), holdEarlyCreates(st, p, out)...)
 	for i := range p.Changes {
 		ch := &p.Changes[i]
 		if len(ch.Operations) == 0 || ch.Action == plan.ActContinue {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -48,6 +49,17 @@ func (r *repairRound) holdEarlyStarts(st state.State, p *plan.Plan, out *repairR
 	}
 	if more := len(hold) - maxNamedWaits; more > 0 {
 		out.waits = append(out.waits, fmt.Sprintf("other guests that wait for their depends_on: %d", more))
+	}
+	return hold
+}
+
+// holdEarlyCreates returns the guests that aren't created before a dependency is, and says so in the status.
+func holdEarlyCreates(st state.State, p *plan.Plan, out *repairResult) []spec.Address {
+	early := drift.EarlyCreates(st, p)
+	hold := slices.Sorted(maps.Keys(early))
+	if len(hold) > 0 {
+		out.waits = append(out.waits, fmt.Sprintf("%s must exist first, because of the depends_on of %s",
+			early[hold[0]], phrase.Addresses(hold)))
 	}
 	return hold
 }
