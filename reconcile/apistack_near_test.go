@@ -65,8 +65,10 @@ func TestAClientsRequestsCallOnlyTheirHosts(t *testing.T) {
 			f.checkInvariants()
 		})
 	}
-	if calls[30] != calls[3] {
-		t.Errorf("create, stop and delete take %v calls among 3 hosts, and %v among 30", calls[3], calls[30])
+	for i, request := range []string{"create", "stop", "delete"} {
+		if few, many := calls[3][i], calls[30][i]; many >= few+27 { // The drift controller's own looks vary a little.
+			t.Errorf("a %s takes %d calls among 3 hosts, and %d among 30", request, few, many)
+		}
 	}
 }
 

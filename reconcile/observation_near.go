@@ -237,6 +237,12 @@ func (c *Controller) isNowhereElse(ctx context.Context, uuids []string, seen *ob
 			cancel()
 		default:
 			asking.Go(func() {
+				ctx := ctx
+				if !last.Reachable {
+					var stop context.CancelFunc
+					ctx, stop = context.WithTimeout(ctx, observe.ReconnectTimeout)
+					defer stop()
+				}
 				host, err := c.hosts.Connect(ctx, block)
 				for i := 0; err == nil && i < len(uuids); i++ {
 					if _, err = host.GetDomain(ctx, uuids[i]); errors.Is(err, hypervisor.ErrNotFound) {

@@ -181,7 +181,7 @@ func TestStartDoesNotWaitForAHostThatIsKnownToHang(t *testing.T) {
 		began := time.Now()
 		p, seen, err := f.c.Plan(f.t.Context(), nil,
 			plan.Options{Asks: []plan.Ask{{Action: plan.AskStart, Instance: in.Address}}})
-		if f.must(err); len(p.Operations) != 1 || len(seen.Fresh) != 1 || time.Since(began) > 3*time.Second {
+		if f.must(err); len(p.Operations) != 1 || len(seen.Fresh) != 1 || time.Since(began) > time.Second {
 			t.Errorf("%d operations after %s, and these hosts were read: %v",
 				len(p.Operations), time.Since(began), seen.Fresh)
 		}

@@ -17,7 +17,7 @@ import (
 const (
 	DefaultConnect   = 5 * time.Second  // for the first answer; also of a fenced host
 	defaultDeadline  = 30 * time.Second // for each later stage
-	reconnectTimeout = time.Second      // for a host that was unreachable, and has been redialled since
+	ReconnectTimeout = time.Second      // for a host that was unreachable, and has been redialled since
 	probeTimeout     = 3 * time.Second  // see Observer.Impatient
 	retryTimeout     = 5 * time.Second  // for a stage that timed out last time
 )
@@ -107,7 +107,7 @@ func (v *visit) limit(stage hypervisor.Stage) (limit time.Duration, isRetry bool
 	failed := v.before != nil && !v.before.Reachable
 	switch connecting := stage == hypervisor.Connecting; {
 	case connecting && failed && (!v.patient || v.before.TimedOut != ""):
-		return reconnectTimeout, true
+		return ReconnectTimeout, true
 	case connecting && (!remote || v.fenced):
 		return DefaultConnect, false
 	case !remote:

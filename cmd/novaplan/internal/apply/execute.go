@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/progress"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/tuning"
 	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/platform"
@@ -102,7 +103,7 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 		}
 	}
 	if !a.opts.JSON {
-		r.Summarize(a.c, a.p.Session, a.p.Plan)
+		r.Summarize(a.c, a.p.Session, render.About(a.c.Guests, a.p.Plan))
 	}
 	a.hintRevert(r)
 	a.hintRestoreAgain(r)

@@ -9,7 +9,8 @@ import (
 )
 
 // About returns the plan of a command about some guests, without the warnings about other guests, volumes and hosts.
-// A host may be why nothing can be done, so then its warnings stay. No guests stand for all.
+// A host may be why nothing can be done, so then its warnings stay. So does a host that a start has left out, because
+// nobody has looked for the guest there. No guests stand for all.
 func About(guests []string, p *wire.Plan) *wire.Plan {
 	if len(guests) == 0 {
 		return p
@@ -31,6 +32,9 @@ func About(guests []string, p *wire.Plan) *wire.Plan {
 			!subjects[a] && !subjects[a.Block()]
 	}
 	shown := *p
+	if !slices.ContainsFunc(p.Changes, func(ch wire.Change) bool { return ch.Action == "start" }) {
+		shown.LeftOut = slices.DeleteFunc(slices.Clone(p.LeftOut), func(h wire.LeftOut) bool { return isOther(h.Address) })
+	}
 	shown.Outdated = slices.DeleteFunc(slices.Clone(p.Outdated), func(g wire.Outdated) bool { return isOther(g.Address) })
 	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
 		return isOther(m.Address) && !slices.ContainsFunc(guests, func(guest string) bool { return mentions(&m, guest) })

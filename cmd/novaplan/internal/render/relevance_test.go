@@ -33,3 +33,15 @@ func TestASeriesOfPlansSaysAWarningOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAStartNamesAnUnrelatedHostThatWasLeftOut(t *testing.T) {
+	for action, want := range map[string]int{"stop": 0, "migrate": 0, "start": 1} {
+		p := render.About([]string{"instance.a"}, &wire.Plan{
+			Changes: []wire.Change{{Address: "instance.a", Action: action, From: "host.kvm1"}},
+			LeftOut: []wire.LeftOut{{Address: "host.kvm3"}},
+		})
+		if len(p.LeftOut) != want {
+			t.Errorf("%s leaves out %v", action, p.LeftOut)
+		}
+	}
+}
