@@ -315,3 +315,27 @@ func (f *fleet) recordInOtherPool() {
 	f.useOldRecord(st)
 	f.startController()
 }
+
+// A second copy would leave the first for a late call to put into the definition, where the guest could write to it.
+func TestNextLeaderSwitchesAStoppedGuestToTheSameCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 2, false)
+		f.startController()
+		withOtherPool(spec.Stopped)(f)
+		f.spec.Volumes[0].Pool = "pool.vms"
+		f.world.Inject(sim.Fault{Kind: sim.Drop, Method: "RepointDisks"})
+		f.tryToApply(time.Minute)
+		f.kill()
+		offered := f.files()
+		f.world.ClearFaults("*")
+		f.startController()
+		defer f.kill()
+		time.Sleep(time.Hour)
+		f.checkPlanEmpty()
+		for file := range f.files() {
+			if !offered[file] && strings.HasSuffix(file, ".qcow2") {
+				t.Errorf("%s is another copy\n%s", file, f.dump())
+			}
+		}
+	})
+}

@@ -81,13 +81,17 @@ func copyToPool(ctx context.Context, r *Runner) error {
 }
 
 // bringCopyInStep makes the latest copy of disk i equal to the disk, or begins a new one. A copy of a stopped guest's
-// disk is trusted only by the run that made it, and only while the disk is unwritten: somebody may start the guest.
+// disk is trusted only while the disk is unwritten, because somebody may start the guest.
 func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error {
 	c, old := r.journal().LatestCopy(i), r.inst.Disks[i]
 	if r.isGivenUp(r.inst.Host) { // The copy was seen to be complete, and no guest has the volume.
 		return nil
 	}
-	if !active && r.begun[journal.StepCopied+c.Token] || r.isLoneCopyComplete(ctx, c) {
+	stays, err := r.isOfferedCopyThere(ctx, c)
+	if err != nil {
+		return err
+	}
+	if !active && (stays || r.begun[journal.StepCopied+c.Token]) || r.isLoneCopyComplete(ctx, c) {
 		if outdated, err := r.isCopyOutdated(ctx, i, c); err != nil || !outdated {
 			return err
 		}
@@ -114,6 +118,15 @@ func (r *Runner) bringCopyInStep(ctx context.Context, i int, active bool) error 
 	}
 	r.begun[journal.StepCopied+c.Token] = err == nil
 	return err
+}
+
+// isOfferedCopyThere reports whether a stopped guest's copy exists that its host may have been told to use. That call
+// may still arrive, so a further copy would give the guest a third file to write to.
+func (r *Runner) isOfferedCopyThere(ctx context.Context, c journal.PoolCopy) (bool, error) {
+	if r.op.Instance == "" || !r.mayHaveUsed(c) || !r.journal().HasFingerprint(c) {
+		return false, nil
+	}
+	return r.fileExists(ctx, r.journal().CopyRef(c))
 }
 
 // isCopyOutdated reports whether disk i is known to have been written since c was made. A mirror has no fingerprint,
