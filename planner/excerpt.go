@@ -42,7 +42,8 @@ func Excerpt(st state.State, obs *observed.Fleet, about []spec.Address) (state.S
 	seen := *obs
 	seen.Hosts = make(map[spec.Address]*observed.Host, len(obs.Hosts))
 	for address, h := range obs.Hosts {
-		if seen.Hosts[address] = h; near[address] {
+		if near[address] {
+			seen.Hosts[address] = h
 			continue
 		}
 		far := *h

@@ -24,7 +24,8 @@ func tieAtRandom(r *rapid.T, s *spec.Spec) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
 		for i := range s.Instances {
 			in := &s.Instances[i]
-			if in.SameHost, in.DifferentHost, in.DependsOn = nil, nil, nil; i == 0 {
+			in.SameHost, in.DifferentHost, in.DependsOn = nil, nil, nil
+			if i == 0 {
 				continue
 			}
 			other := []spec.Address{s.Instances[rapid.IntRange(0, i-1).Draw(r, "other")].Address}

@@ -59,7 +59,8 @@ func (s State) Membership(desired *Desired, ops iter.Seq[*Operation]) *Membershi
 		if isFound[tenant] {
 			return
 		}
-		if isFound[tenant] = true; named == nil {
+		isFound[tenant] = true
+		if named == nil {
 			named = namedGroups(desired.Spec)
 		}
 		blocks := stack.Of(desired.Spec.Instances, tenant)

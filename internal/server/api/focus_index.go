@@ -56,7 +56,8 @@ func namesOf(st state.State, wanted map[spec.Address]*spec.Instance, a spec.Addr
 	if want := wanted[a]; want != nil {
 		names.Wanted = want.Name
 	}
-	if names.InForce = names.Wanted; st.Desired != nil && st.Desired.Index.Instances[a] != nil {
+	names.InForce = names.Wanted
+	if st.Desired != nil && st.Desired.Index.Instances[a] != nil {
 		names.InForce = st.Desired.Index.Instances[a].Name
 	}
 	if in, ok := st.Instances.Get(string(a)); ok {

@@ -18,10 +18,11 @@ func TestAnswersAboutOneGuestDoNotGrowWithTheFleet(t *testing.T) {
 		c := h.as(state.Operator)
 		h.apply(c, h.encoded(fleet(guests, "")), "r1")
 		note := func(answer any, err error) {
-			text, _ := json.Marshal(answer)
-			if sizes[i] = append(sizes[i], len(text)); err != nil {
+			if err != nil {
 				t.Fatal(err)
 			}
+			text, _ := json.Marshal(answer)
+			sizes[i] = append(sizes[i], len(text))
 		}
 		note(c.About("vm-1").Status(t.Context(), wire.StatusRequest{}))
 		note(c.About("vm-1").Overview(t.Context(), "", 0))

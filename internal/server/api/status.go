@@ -149,7 +149,8 @@ func (h *Handler) observeStatus(
 	if part.seen != from.seen {
 		// An excerpt can show that guests are well. What is wrong with one, or with the fleet, may depend on all.
 		ofFleet := slices.DeleteFunc(slices.Clone(in.Gaps), func(g drift.Gap) bool { return g.Address != "" })
-		if in.State, in.Seen = part.st, part.seen; h.refreshGaps(ctx, &in, part.focus.neighbours(part.st)) == nil &&
+		in.State, in.Seen = part.st, part.seen
+		if h.refreshGaps(ctx, &in, part.focus.neighbours(part.st)) == nil &&
 			!slices.ContainsFunc(in.Gaps, part.focus.hasGap) {
 			in.Gaps = ofFleet
 			return h.describeWithAttention(ctx, part, in, nil, backups), nil

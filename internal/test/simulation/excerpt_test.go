@@ -40,7 +40,8 @@ func (s *simulation) checkExcerpt(whole attention.Input) {
 		})
 	}
 	part, ok := whole, false
-	if part.State, part.Seen, ok = planner.Excerpt(st, whole.Seen, about); !ok {
+	part.State, part.Seen, ok = planner.Excerpt(st, whole.Seen, about)
+	if !ok {
 		return
 	}
 	if got, hasGap := look(part); !hasGap {
