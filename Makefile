@@ -111,7 +111,7 @@ install-lab: FORCE
 install-check install-test install-ci install-all install-bench install-platforms: install-%: FORCE
 	@internal/test/tooltest/install $*
 
-bench: build install-bench ## whole commands at three sizes, and other schedulers; writes the table of docs/reference/performance.md
+bench: build install-bench ## whole commands at three sizes, and other schedulers; writes the tables of docs/reference/performance.md
 	examples/bench docs/reference/performance.md
 
 bench-parts: ## Go benchmarks of the language, the planner and the record

@@ -75,6 +75,29 @@ func (c *clock) hasSteppedBy(now time.Time) bool {
 	return c.isUntold || !c.last.IsZero() && clocksDiverged(now.Round(0).Sub(c.last.Round(0)), now.Sub(c.last))
 }
 
+// hasStartedAfterStep reports whether this member may have started with a clock that had just stepped. It can't see
+// that itself: the record's time looks as after a pause. But a peer whose clock agrees with its own has seen the step.
+func (n *Node) hasStartedAfterStep(now time.Time) bool {
+	m := n.member
+	if m == nil || now.Sub(n.State().Time)-time.Since(m.startedAt) <= state.MaxClockJump {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.peers {
+		if p.status.Stepped && p.aheadOf(now).Abs() <= MaxClockSkew {
+			return true
+		}
+	}
+	return false
+}
+
+// aheadOf adds the monotonic time since the peer's last answer to the time in that answer. So this member sees a step
+// of its own clock at once.
+func (p *peer) aheadOf(now time.Time) time.Duration {
+	return p.status.Clock.Add(time.Since(p.lastSeen)).Sub(now.Round(0))
+}
+
 // clockReading is a member's clock, compared with this member's.
 type clockReading struct {
 	server
@@ -88,8 +111,6 @@ type clockReadings struct {
 	majority int // of all voters
 }
 
-// readClocks adds the monotonic time since each peer's last answer to the time in that answer. So this member sees a
-// step of its own clock at once.
 func (m *member) readClocks() (r clockReadings) {
 	st, servers, now, voters := m.node.State(), m.node.servers(), m.node.clock.now().Round(0), 0
 	m.mu.Lock()
@@ -101,7 +122,7 @@ func (m *member) readClocks() (r clockReadings) {
 		if p := m.peers[s.Address]; s.ID == m.ID {
 			r.all = append(r.all, clockReading{server: s})
 		} else if m.isReachable(p) && !p.status.Clock.IsZero() {
-			r.all = append(r.all, clockReading{server: s, ahead: p.status.Clock.Add(time.Since(p.lastSeen)).Sub(now)})
+			r.all = append(r.all, clockReading{server: s, ahead: p.aheadOf(now)})
 		}
 	}
 	for i := range r.all {

@@ -119,6 +119,34 @@ func TestNextLeaderTellsOfAJump(t *testing.T) {
 	}
 }
 
+// The next leader was down when the clocks jumped, so only its peer has seen that. The peer lacks an entry to lead.
+func TestLeaderThatStartedAfterAJumpTellsOfIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := inMemory(t)
+		offsets := withClocks(g)
+		g.bootstrap("a", "b", "c")
+		g.kill("c")
+		if _, err := g.leader().Propose(t.Context(), state.Command{Purge: &state.Purge{}}); err != nil {
+			t.Fatal(err)
+		}
+		g.kill("b")
+		g.kill("a")
+		g.start("c")
+		offsets["b"].Store(int64(time.Hour))
+		offsets["c"].Store(int64(time.Hour))
+		time.Sleep(5 * time.Second)
+		g.start("b")
+		time.Sleep(30 * time.Second)
+		next := g.leader()
+		if _, err := next.Propose(t.Context(), state.Command{Purge: &state.Purge{}}); err != nil {
+			t.Fatal(err)
+		}
+		if jump := next.State().ClockJump; next != g.node("b") || jump.IsZero() {
+			t.Errorf("b leads: %t; the record has a jump at %s", next == g.node("b"), jump)
+		}
+	})
+}
+
 // All clocks jump while the members can't reach each other. Each entry that tells of the jump is lost.
 func TestJumpOutlastsAFailedProposal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -209,7 +209,8 @@ func (m *member) status() status {
 		Expect: m.BootstrapExpect, Level: n.supportedLevel(), Version: m.Version, ClusterID: st.ClusterID,
 		Leads: n.raft.State() == raft.Leader, LastTerm: n.raftStat("last_log_term"), LastIndex: n.raft.LastIndex(),
 		Applied: st.Index, Contact: n.LastContact(), Servers: n.servers(),
-		Clock: n.clock.now().Round(0), Uptime: time.Since(m.startedAt), Stopping: m.isStopping.Load(),
+		Clock: n.clock.now().Round(0), Stepped: n.clock.hasStepped(),
+		Uptime: time.Since(m.startedAt), Stopping: m.isStopping.Load(),
 	}
 	_, s.Leader = n.Leader()
 	if m.Certificate != nil {

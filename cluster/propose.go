@@ -35,6 +35,7 @@ func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) (_ []s
 		}
 	}
 	at, stepped := n.clock.read()
+	stepped = stepped || n.hasStartedAfterStep(at)
 	defer func() {
 		if stepped && err != nil {
 			n.clock.repeatStep()

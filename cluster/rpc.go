@@ -75,6 +75,7 @@ type status struct {
 	CertificateInfo
 	Report   json.RawMessage `json:"report,omitempty"`
 	Clock    time.Time       `json:"clock,omitzero"`
+	Stepped  bool            `json:"stepped,omitempty"` // its clock has, and the record may not know
 	Uptime   time.Duration   `json:"uptime,omitempty"`
 	Stopping bool            `json:"stopping,omitempty"` // it was told to stop
 }
