@@ -33,6 +33,8 @@ func TestGuestRunsOnTheOldFileAfterASwitch(t *testing.T) {
 				f.must(h.DestroyDomain(t.Context(), uuid))
 			}
 			f.must(h.StartDomain(t.Context(), uuid))
+			written, err := f.world.WriteDisk("kvm1", uuid, 1, 7)
+			f.must(err)
 			if power == spec.Stopped {
 				f.must(h.DestroyDomain(t.Context(), uuid))
 			}
@@ -45,6 +47,9 @@ func TestGuestRunsOnTheOldFileAfterASwitch(t *testing.T) {
 			if slices.Contains(before, now) || len(trashed) != 2 || !f.fileIsThere(trashed[0]) ||
 				!f.fileIsThere(trashed[1]) {
 				t.Errorf("%s: it uses %s, and the trash has %v\n%s", power, now, trashed, f.dump())
+			}
+			if got, err := f.world.ReadFile("kvm1", now); err != nil || got != written {
+				t.Errorf("%s: %s has %v, %v; the guest wrote %v", power, now, got, err, written)
 			}
 		})
 	}
