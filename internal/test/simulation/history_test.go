@@ -53,7 +53,7 @@ func (h *history) addStep(step sim.Step) {
 	for _, changed := range step.Domains {
 		if step.IsWrite {
 			e.Writer = (&judge.Domain{Host: changed.Host, UUID: changed.UUID}).Key()
-		} else if d := describeDomain(changed); !reflect.DeepEqual(d, h.domains[d.Key()]) {
+		} else if d := h.describeDomain(changed); !reflect.DeepEqual(d, h.domains[d.Key()]) {
 			h.domains[d.Key()], e.Domains = d, append(e.Domains, d)
 		}
 	}
@@ -77,7 +77,7 @@ const (
 	partVariables = "UEFI variables"
 )
 
-func describeDomain(from sim.DomainStep) judge.Domain {
+func (h *history) describeDomain(from sim.DomainStep) judge.Domain {
 	d := judge.Domain{
 		Host: from.Host, UUID: from.UUID, Name: from.Name, Address: from.Address, Power: judge.Off, Boots: from.Starts,
 		IsEnding: from.IsEnding, Firmware: map[string]string{partTPM: from.TPM, partVariables: from.Variables},
@@ -93,8 +93,15 @@ func describeDomain(from sim.DomainStep) judge.Domain {
 		d.Power = judge.Paused
 	}
 	for n, id := range identifyViews(from.UUID, from.Sees) {
+		at := judge.Place{Host: from.Host, Path: from.Sees[n].Path}
+		// A layer that has pulled in a volume's data has no file of that volume below it any more, and stays the same disk.
+		for _, known := range h.domains[d.Key()].Disks {
+			if id == "" && known.Place == at {
+				id = known.ID
+			}
+		}
 		if id != "" {
-			d.Disks = append(d.Disks, judge.Disk{ID: id, Place: judge.Place{Host: from.Host, Path: from.Sees[n].Path}})
+			d.Disks = append(d.Disks, judge.Disk{ID: id, Place: at})
 		}
 	}
 	return d
