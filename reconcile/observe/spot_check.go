@@ -38,7 +38,7 @@ func (ob Observer) spotCheck(ctx context.Context, v *visit, seen *observedPool) 
 	}
 	files, checked := map[string]bool{path.Base(witness): true}, map[string]bool{}
 	for _, in := range ob.Guests {
-		for _, d := range in.Files() {
+		for _, d := range slices.Concat(in.Files(), in.AttachedVolumes()) {
 			if path.Dir(d.Path) != dir {
 				continue
 			}
