@@ -47,7 +47,8 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 	asks := []plan.Ask{
 		{Action: plan.AskReboot}, {Action: plan.AskStart}, {Action: plan.AskStop}, {Action: plan.AskStop, Record: true},
 		{Action: plan.AskMigrate}, {Action: plan.AskMigrate, Cold: true}, {Action: plan.AskSnapshot, Name: "s"},
-		{Action: plan.AskBackup},
+		{Action: plan.AskBackup}, {Action: plan.AskRebuild}, {Action: plan.AskRevert}, {Action: plan.AskConfirm},
+		{Action: plan.AskRestore},
 	}
 	decided := map[state.Action]int{}
 	property.Check(t, func(r *rapid.T) {
@@ -63,15 +64,16 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 				}
 			}
 		}
-		compare := func(guest spec.Address, asks ...plan.Ask) {
-			o := plan.Options{
-				About: []spec.Address{guest}, Asks: asks, LeavesOthers: true, Leave: []string{plan.ReasonBackup},
-			}
+		compare := func(subject spec.Address, asks ...plan.Ask) {
+			o := plan.Options{Asks: asks, LeavesOthers: true, Leave: []string{plan.ReasonBackup}}
+			o.About = append([]spec.Address{subject}, Touched(w.st, asks)...)
 			for _, op := range compareWithWhole(r, w, o) {
 				decided[op.Action]++
 			}
 		}
 		for _, in := range w.st.Instances.All() {
+			backup := w.backUp(string(in.Address), 1).Address()
+			compare(backup, plan.Ask{Action: plan.AskVerifyBackup, Instance: backup})
 			for _, ask := range asks {
 				ask.Instance = in.Address
 				compare(in.Address, ask)
@@ -85,7 +87,9 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 			compare(in.Address)
 		}
 	})
-	for _, action := range []state.Action{state.Reboot, state.Migrate, state.Create, state.Terminate} {
+	for _, action := range []state.Action{
+		state.Reboot, state.Migrate, state.Create, state.Terminate, state.RebuildOrRestore, state.TendBackups,
+	} {
 		if decided[action] == 0 && !t.Failed() {
 			t.Errorf("no excerpt has decided to %s", action)
 		}
@@ -113,6 +117,28 @@ func compareWithWhole(r *rapid.T, w *testFleet, o plan.Options) []state.Operatio
 		}
 	}
 	return narrow.Operations
+}
+
+// What depends on a snapshot or a backup may belong to a guest that the excerpt lacks, or to none.
+func TestExcerptsDiscardNothingThatIsNeeded(t *testing.T) {
+	s := fleetSpec(2, inst("a", "small"))
+	w := newTestFleet(t, s)
+	w.converge(s)
+	w.recordSnapshot(state.DiskSnapshot{Address: "snapshot.s", Asked: true})
+	full, increment := w.backUp("instance.a", 2), w.backUp("instance.a", 1)
+	full.UUID, increment.UUID, increment.Parent = "gone", "gone", full.ID
+	w.st.Desired = state.NewDesired(edit(s, func(s *spec.Spec) {
+		s.Volumes = []spec.Volume{{Address: "volume.heir", Size: 4096, Snapshot: "snapshot.s"}}
+	}))
+	for _, ask := range []plan.Ask{
+		{Action: plan.AskDiscard, Instance: "snapshot.s"}, {Action: plan.AskDiscardBackup, Instance: full.Address()},
+	} {
+		o := plan.Options{Asks: []plan.Ask{ask}}
+		o.About = Touched(w.st, o.Asks)
+		if p := Compute(w.st, w.obs, w.now(), o); len(o.About) == 0 || len(p.Operations)+len(p.Discard) > 0 {
+			t.Errorf("the plan about %v discards %s", o.About, ask.Instance)
+		}
+	}
 }
 
 // A guest that is older than its network's cidr has no recorded address.

@@ -58,12 +58,7 @@ func (c *Controller) narrowRequest(
 	if watched == nil || len(request.Hosts) == all || len(about) > maxSpotChecks {
 		return
 	}
-	request.Guests = []*state.Instance{} // A new guest has no files to check.
-	for _, a := range about {
-		if in, ok := st.Instances.Get(string(a)); ok {
-			request.Guests = append(request.Guests, in)
-		}
-	}
+	request.Guests = append([]*state.Instance{}, guestsAmong(st, about)...) // A new guest has no files to check.
 }
 
 // hasTopology reports whether the record has the topology of one of the hosts, which an observation must not drop.
@@ -125,40 +120,33 @@ func (c *Controller) HasLateHosts() bool {
 	return false
 }
 
-// nearAsks are the commands that neither delete nor replace a disk that a guest writes to.
-var nearAsks = []plan.AskAction{
-	plan.AskStop, plan.AskStart, plan.AskReboot, plan.AskMigrate, plan.AskSnapshot, plan.AskBackup,
+// findNear returns all that a plan is about, if it may do without the other hosts: one for one-off commands, or one that
+// targets an edit of state. It returns nil for any other plan.
+func findNear(st state.State, desired *spec.Spec, opts plan.Options) (about []spec.Address) {
+	switch opts = opts.Within(opts.Tenant); {
+	case opts.Destroy || opts.IsMaintenance() || opts.IsWhatIf():
+	case len(opts.Asks) > 0:
+		about = planner.Touched(st, opts.Asks)
+	case editsState(st, desired, opts.Target):
+		for _, a := range opts.Target {
+			guests := st.GuestsAt(a)
+			if len(guests) == 0 {
+				return nil
+			}
+			about = append(about, guests...)
+		}
+	}
+	if max(len(guestsAmong(st, about)), len(st.HostsAmong(about))) > maxNearGuests {
+		return nil
+	}
+	return about
 }
 
-// findNearGuests returns the guests of a plan that may do without the other hosts: one for commands of nearAsks, or one
-// that targets an edit of state. It returns nil for any other plan.
-func findNearGuests(st state.State, desired *spec.Spec, opts plan.Options) (guests []*state.Instance) {
-	opts = opts.Within(opts.Tenant)
-	named := opts.Target
-	if len(opts.Asks) > 0 {
-		named = nil
-	} else if !editsState(st, desired, named) {
-		return nil
-	}
-	for _, ask := range opts.Asks {
-		if !slices.Contains(nearAsks, ask.Action) {
-			return nil
+func guestsAmong(st state.State, addresses []spec.Address) (guests []*state.Instance) {
+	for _, a := range addresses {
+		if in, ok := st.Instances.Get(string(a)); ok {
+			guests = append(guests, in)
 		}
-		named = append(named, ask.Instance)
-	}
-	for _, a := range named {
-		before := len(guests)
-		for _, in := range st.Instances.Prefix(string(a)) {
-			if a.Covers(in.Address) {
-				guests = append(guests, in)
-			}
-		}
-		if len(guests) == before {
-			return nil
-		}
-	}
-	if opts.Destroy || opts.IsMaintenance() || opts.IsWhatIf() || len(guests) > maxNearGuests {
-		return nil
 	}
 	return guests
 }
@@ -195,7 +183,10 @@ func (c *Controller) isNearEnough(
 			guests = append(slices.Clip(guests), in)
 		}
 	}
-	var off []string
+	replacesDisks := slices.ContainsFunc(opts.Asks, func(a plan.Ask) bool {
+		return a.Action == plan.AskRebuild || a.Action == plan.AskRestore || a.Action == plan.AskRevert
+	})
+	var sought []string
 	for _, in := range guests {
 		home := seen.Hosts[in.Host]
 		if home == nil || !home.Reachable {
@@ -206,20 +197,22 @@ func (c *Controller) isNearEnough(
 			return false
 		}
 		// A guest that has left the spec isn't started, and no plan looks for it on other hosts.
-		if !home.Domains[at].Power.Active() && st.Wanted().Index.Instances[in.Address] != nil {
-			off = append(off, in.UUID)
+		if !home.Domains[at].Power.Active() && st.Wanted().Index.Instances[in.Address] != nil ||
+			replacesDisks && slices.ContainsFunc(in.Disks, func(d state.Disk) bool { return in.PoolOf(d).Shared }) {
+			sought = append(sought, in.UUID)
 		}
 	}
 	onlySettles := len(opts.About) > 0 && len(p.Operations) == 0
-	return len(off) == 0 || onlySettles || c.isNowhereElse(ctx, off, seen)
+	return len(sought) == 0 || onlySettles || c.isNowhereElse(ctx, sought, seen)
 }
 
 // canvassTimeout is how long isNowhereElse waits. After that, a whole observation decides about the silent host.
 const canvassTimeout = 3 * time.Second
 
 // isNowhereElse asks the hosts that were not read whether they have one of the domains. A guest that is off on its
-// host may have been moved by hand, and must not start a second time. A host that the plan knows to be unreachable
-// may stay silent, because a whole observation would show no more.
+// host may have been moved by hand, and must not start a second time. A second copy of any guest may be writing to its
+// shared disks, which must not be replaced then. A host that the plan knows to be unreachable may stay silent, because
+// a whole observation would show no more.
 func (c *Controller) isNowhereElse(ctx context.Context, uuids []string, seen *observed.Fleet) bool {
 	defer c.hosts.Hold()()
 	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)

@@ -17,10 +17,13 @@ import (
 )
 
 // withWatchedFleet runs a test on hosts with two guests each, which a drift controller watches if served is set.
-func withWatchedFleet(t *testing.T, hosts int, served bool, test func(*fleet)) {
+func withWatchedFleet(t *testing.T, hosts int, served bool, test func(*fleet), edits ...func(*fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, hosts, true)
 		f.wantInstances(2 * hosts)
+		for _, edit := range edits {
+			edit(f)
+		}
 		f.startController()
 		defer f.kill()
 		if f.apply(); served {
@@ -29,6 +32,35 @@ func withWatchedFleet(t *testing.T, hosts int, served bool, test func(*fleet)) {
 		}
 		test(f)
 	})
+}
+
+func withLocalPool(f *fleet) { f.spec.Pools[0].Shared = false }
+
+func withVolume(f *fleet) { f.volumes(1024, 0) }
+
+// prepareOneOffs leaves the first guest with a backup, a snapshot and disks to go back to. It returns the commands that
+// replace its disks, and the others that these allow.
+func (f *fleet) prepareOneOffs() (replacing, others []plan.Ask) {
+	const vm = "instance.vm[0]"
+	f.keepBackups()
+	for _, a := range []plan.Ask{
+		{Action: plan.AskBackup}, {Action: plan.AskSnapshot, Name: "s"}, {Action: plan.AskRebuild},
+	} {
+		a.Instance = vm
+		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{a}}))
+		time.Sleep(10 * time.Minute)
+	}
+	in, _ := f.vm(0)
+	backup := f.rec.State().BackupsOf(in.UUID)[0].Address()
+	replacing = []plan.Ask{
+		{Action: plan.AskRebuild, Instance: vm}, {Action: plan.AskRevert, Instance: vm},
+		{Action: plan.AskRestore, Instance: vm}, {Action: plan.AskRestore, Instance: vm, Snapshot: "s"},
+		{Action: plan.AskRestore, Instance: "volume.data[0]"},
+	}
+	return replacing, []plan.Ask{
+		{Action: plan.AskDiscard, Instance: "snapshot.s"}, {Action: plan.AskVerifyBackup, Instance: backup},
+		{Action: plan.AskDiscardBackup, Instance: backup}, {Action: plan.AskSnapshot, Instance: "volume.data[0]"},
+	}
 }
 
 func (f *fleet) planAsk(a plan.Ask) *plan.Plan {
@@ -60,6 +92,48 @@ func TestCommandsCallOnlyTheirHosts(t *testing.T) {
 			t.Errorf("%s: %d calls among 3 hosts, and %d among 30", a.Action, calls[3], calls[30])
 		}
 	}
+}
+
+func TestOneOffsReadOnlyTheHostOfTheirGuest(t *testing.T) {
+	for _, served := range []bool{false, true} {
+		withWatchedFleet(t, 3, served, func(f *fleet) {
+			asks := slices.Concat(f.prepareOneOffs())
+			_, host := f.vm(0)
+			other := fmt.Sprint("kvm", host%3+1)
+			f.world.SetCondition(other, sim.Hung)
+			defer f.world.SetCondition(other, sim.Up)
+			for _, a := range asks {
+				began := time.Now()
+				p := f.planAsk(a)
+				if took := time.Since(began); len(p.Operations)+len(p.Discard) != 1 || len(p.Errors) > 0 ||
+					took > 3*time.Second || served && took > time.Second {
+					t.Errorf("served %t: %+v took %s: %d operations, errors %v",
+						served, a, took, len(p.Operations), p.Errors)
+				}
+			}
+		}, withLocalPool, withVolume)
+	}
+}
+
+// The drift controller hasn't heard of the second domain, and the first one runs where it should.
+func TestSharedDisksAreNotReplacedUnderASecondDomain(t *testing.T) {
+	withWatchedFleet(t, 3, true, func(f *fleet) {
+		replacing, _ := f.prepareOneOffs()
+		for _, a := range replacing {
+			if p := f.planAsk(a); len(p.Operations) != 1 {
+				t.Errorf("%+v is refused without a second domain: %v", a, p.Errors)
+			}
+		}
+		defer f.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery})()
+		in, host := f.vm(0)
+		f.must(f.openHost(host%3+1).DefineDomain(f.t.Context(), f.definitionOf(in.UUID)))
+		for _, a := range replacing {
+			if _, seen, err := f.c.Plan(f.t.Context(), nil, plan.Options{Asks: []plan.Ask{a}}); err != nil ||
+				seen.Fresh != nil {
+				t.Errorf("%+v has read only %v: %v", a, seen.Fresh, err)
+			}
+		}
+	}, withVolume)
 }
 
 func TestCommandsDoNotWaitForOtherHosts(t *testing.T) {
@@ -147,7 +221,9 @@ func TestPlansForSomeGuestsLeaveOthersToTheServer(t *testing.T) {
 
 // A listing would cost as much as all the files of the pool.
 func TestSharedPoolIsListedOnlyIfAGuestLacksSomething(t *testing.T) {
-	for lost, pattern := range map[string]string{"nothing": "", "disk": "*-root-*", "image": "np-image-*.qcow2"} {
+	for lost, pattern := range map[string]string{
+		"nothing": "", "disk": "*-root-*", "volume": "*-volume.*", "image": "np-image-*.qcow2",
+	} {
 		withWatchedFleet(t, 3, true, func(f *fleet) {
 			in, host := f.vm(0)
 			root := in.Disks[0]
@@ -162,10 +238,10 @@ func TestSharedPoolIsListedOnlyIfAGuestLacksSomething(t *testing.T) {
 				t.Errorf("%s was lost: %d listings, and %v is gone", lost, listings, gone)
 			}
 			p := f.planAsk(plan.Ask{Action: plan.AskReboot, Instance: in.Address, Hard: true})
-			if reboots := len(p.Operations) > 0 && len(p.Errors) == 0; reboots == (lost == "disk") {
+			if reboots := len(p.Operations) > 0 && len(p.Errors) == 0; reboots == (lost == "disk" || lost == "volume") {
 				t.Errorf("%s was lost: %d operations, and the errors %v", lost, len(p.Operations), p.Errors)
 			}
-		})
+		}, withVolume)
 	}
 }
 

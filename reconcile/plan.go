@@ -34,20 +34,11 @@ func (c *Controller) computePlan(
 	ctx context.Context, why purpose, desired *spec.Spec, opts plan.Options,
 ) (*plan.Plan, *observed.Fleet, state.State, error) {
 	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
-	guests := findNearGuests(c.rec.State(), desired, opts)
-	var about []spec.Address
-	for _, in := range guests {
-		about = append(about, in.Address)
-	}
-	near := why
+	near, about := why, findNear(c.rec.State(), desired, opts)
 	if desired == nil && planner.IsForFewServers(c.rec.State(), &opts) {
 		near, about = forClients, slices.Clone(opts.About)
-		for _, a := range about {
-			if in, ok := c.rec.State().Instances.Get(string(a)); ok {
-				guests = append(guests, in)
-			}
-		}
 	}
+	guests := guestsAmong(c.rec.State(), about)
 	for tries := 0; len(about) > 0 && tries < 2; tries++ { // The second try reads the destination of a move too.
 		p, seen, proposed, err := c.observeAndPlan(ctx, near, desired, opts, about)
 		if err != nil || seen.Fresh == nil {

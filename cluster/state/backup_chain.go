@@ -77,6 +77,7 @@ func linksOf(all []*Backup) map[string]chainLink {
 
 // Dependent returns a backup outside ids whose parent is in ids, or nil.
 func (st State) Dependent(ids []string) *Backup {
+	st = st.Unabridged()
 	index, named, searched := st.indexedBackups(), map[string]bool{}, map[string]bool{}
 	for _, id := range ids {
 		named[id] = true

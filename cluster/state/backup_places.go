@@ -30,6 +30,7 @@ func (st State) OriginOf(b *Backup) *BackupOrigin {
 	if b.Origin != nil || !b.Pinned {
 		return b.Origin
 	}
+	st = st.Unabridged()
 	if in, ok := st.Instances.Get(string(b.Instance)); ok && in.UUID == b.UUID || st.EndedLives()[b.UUID] {
 		return nil
 	}

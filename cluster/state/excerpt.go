@@ -93,6 +93,16 @@ func (st State) HostsAmong(addresses []spec.Address) (hosts []spec.Address) {
 	return slices.Compact(hosts)
 }
 
+// GuestsAt returns the instances at an address, which may be that of a block or module.
+func (st State) GuestsAt(a spec.Address) (guests []spec.Address) {
+	for _, in := range st.Instances.Prefix(string(a)) {
+		if a.Covers(in.Address) {
+			guests = append(guests, in.Address)
+		}
+	}
+	return guests
+}
+
 // addTies adds the instances that have a say in where the kept ones run, when they start, or whom they admit.
 func (st State) addTies(kept map[spec.Address]bool) {
 	d, groups, needed := st.Desired, map[spec.Address]bool{}, map[spec.Address]bool{}
@@ -119,11 +129,7 @@ func (st State) addTies(kept map[spec.Address]bool) {
 		tied = append(append(tied, d.members[group]...), d.namedBy[group]...)
 	}
 	for block := range needed {
-		for _, in := range st.Instances.Prefix(string(block)) {
-			if block.Covers(in.Address) {
-				tied = append(tied, in.Address)
-			}
-		}
+		tied = append(tied, st.GuestsAt(block)...)
 	}
 	for _, a := range tied {
 		kept[a] = true
@@ -152,12 +158,17 @@ func findNamers(s *spec.Spec) map[spec.Address][]spec.Address {
 	return namedBy
 }
 
-// addVolumes adds the volumes that the kept instances want, the guests that have a kept volume, and all their volumes.
+// addVolumes adds the volumes that the kept instances want or that wait for a kept snapshot, the guests that have a
+// kept volume, and all their volumes.
 func (st State) addVolumes(kept map[spec.Address]bool) {
 	for _, a := range slices.Collect(maps.Keys(kept)) {
 		if want := st.Desired.Index.Instances[a]; want != nil {
 			for _, attach := range want.Attach {
 				kept[attach.Volume] = true
+			}
+		} else if a.Kind() == "snapshot" {
+			if heir := st.HeirOf(st.Desired.Spec, a); heir != nil {
+				kept[heir.Address] = true
 			}
 		}
 	}

@@ -58,6 +58,9 @@ func (g *Given) namesOf(a spec.Address) []spec.Address {
 			}
 		}
 	}
+	if len(c.aliases) == 0 {
+		return []spec.Address{a}
+	}
 	names := slices.Concat([]spec.Address{a}, c.aliases[a], c.aliases[a.Block()])
 	for module := range a.Modules() {
 		names = append(names, c.aliases[module]...)
