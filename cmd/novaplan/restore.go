@@ -122,9 +122,10 @@ func (r *restoreCommand) findSubject(word string) (string, error) {
 	if r.flags.AsApplied {
 		guests.Files = nil
 	}
-	var s *wire.Status // is read unless the word is an address
-	guests.Past = func() (_ *names.Directory, err error) {
-		if s, err = r.status(r.cmd.Context(), wire.BackupFilter{Of: []string{word}, NoSnapshots: true}); err != nil {
+	needed := wire.BackupFilter{Of: []string{word}, NoSnapshots: true}
+	guests.Past = func() (*names.Directory, error) {
+		s, err := r.status(r.cmd.Context(), needed, word)
+		if err != nil {
 			return nil, err
 		}
 		return guestsOfBackups(s, r.c.Tenant), nil
@@ -138,14 +139,18 @@ func (r *restoreCommand) findSubject(word string) (string, error) {
 	}
 	a, err := m.Recorded()
 	if err == nil && m.Gone {
-		err = r.checkNoSuccessor(s, m, word)
+		err = r.checkNoSuccessor(needed, m, word)
 	}
 	return string(a), err
 }
 
 // checkNoSuccessor refuses the name of a former guest if the restore would replace the disks of another guest at its
 // address, or bring back that one's backup.
-func (r *restoreCommand) checkNoSuccessor(s *wire.Status, m names.Match, word string) error {
+func (r *restoreCommand) checkNoSuccessor(needed wire.BackupFilter, m names.Match, word string) error {
+	s, err := r.status(r.cmd.Context(), needed)
+	if err != nil {
+		return err
+	}
 	a := spec.Address(render.LocalText(r.c.Tenant, string(m.Address)))
 	own, other := backupsOfGuest(s, a, m), ""
 	isOwn := func(uuid string) bool {
@@ -192,7 +197,11 @@ func (r *restoreCommand) run() (err error) {
 			return err
 		}
 	}
-	r.at.Status, err = r.status(r.cmd.Context(), wire.BackupFilter{Of: []string{string(r.at.Address), r.request.Name}})
+	needed := wire.BackupFilter{Of: []string{string(r.at.Address), r.request.Name}}
+	r.at.Status, err = r.status(r.cmd.Context(), needed, r.request.Instance)
+	if err == nil && r.at.Status.Omitted > 0 && !r.isRecorded(r.at.Status) { // A new guest is modelled on others.
+		r.at.Status, err = r.status(r.cmd.Context(), needed)
+	}
 	if err != nil {
 		return err
 	}
@@ -213,7 +222,7 @@ func (r *restoreCommand) run() (err error) {
 // isUnderWay reports whether the instance has an unfinished restore. A scan would finish it unnoticed, and after a
 // second one, revert would bring back the backup instead of the guest's data.
 func (r *restoreCommand) isUnderWay() bool {
-	s, err := r.status(r.cmd.Context(), connect.NoBackups()) // The scan reports a record that can't be read.
+	s, err := r.status(r.cmd.Context(), connect.NoBackups(), r.request.Instance) // The scan reports a failure.
 	return err == nil && slices.ContainsFunc(s.Pending, func(op wire.Pending) bool {
 		if op.Action == string(state.RestoreVolume) {
 			return op.Volume == string(r.at.Address)

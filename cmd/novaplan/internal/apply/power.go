@@ -29,6 +29,13 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 		setting.followsBranch && (goal == spec.Stopped || !needsFolder(previewEvent(ctx, c, dir, opts, command))) {
 		return actWithoutEdit(ctx, c, dir, opts, command, setting)
 	}
+	var addresses []spec.Address
+	for _, ask := range opts.Asks {
+		addresses = append(addresses, spec.Address(ask.Instance))
+	}
+	if goal == spec.Running && opts.IsKnownToRun(ctx, c, dir, addresses) {
+		return Recorded(ctx, c, dir, wire.From{}, opts, command)
+	}
 	folder, err := opts.Source.Load(ctx, c, dir)
 	if err != nil {
 		if _, isShown := errors.AsType[cli.ExitCode](err); !isShown {
@@ -38,9 +45,8 @@ func Power(ctx context.Context, c *cli.Context, dir string, opts *Options, comma
 		opts.AsApplied = true
 		return actWithoutEdit(ctx, c, dir, opts, command, setting)
 	}
-	targeted, addresses := *opts, []spec.Address(nil)
+	targeted := *opts
 	for _, ask := range opts.Asks {
-		addresses = append(addresses, spec.Address(ask.Instance))
 		targeted.Target = append(targeted.Target, ask.Instance)
 	}
 	if !hasInstances(folder.Spec, addresses) { // Targeting an instance that the folder lacks would terminate it.

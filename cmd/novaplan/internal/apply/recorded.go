@@ -42,6 +42,10 @@ func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, o
 	if err := planRecorded(ctx, c, p, from, opts, command); err != nil {
 		return err
 	}
+	if command == "rebuild" && !opts.JSON {
+		printRebuildSource(c, p)
+	}
+	p.Folder = nil // Suppress the outputs, which cover more than this event.
 	if opts.Message == "" && from.Revision > 0 {
 		opts.Message = fmt.Sprintf("rollback to revision %d", from.Revision)
 	}
@@ -86,15 +90,8 @@ func checkOwnRevision(ctx context.Context, s *connect.Session, number uint64) er
 func planRecorded(
 	ctx context.Context, c *cli.Context, p *planning.Proposal, from wire.From, opts *Options, command string,
 ) error {
-	if command == "rebuild" {
-		if err := printRebuildSource(ctx, c, p, opts); err != nil {
-			return err
-		}
-	}
 	if p.Folder != nil {
-		err := p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply)
-		p.Folder = nil // Suppress the outputs, which cover more than this event.
-		return err
+		return p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply)
 	}
 	var err error
 	p.Request = wire.PlanRequest{From: from, Options: opts.ToWire()}

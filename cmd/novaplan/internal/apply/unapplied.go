@@ -10,17 +10,15 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
-	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // loadForRebuild loads the folder for a rebuild. It returns nil for other commands, with -as-applied, and if dir has no
-// spec.
+// spec or the applied one.
 func loadForRebuild(
 	ctx context.Context, c *cli.Context, dir string, opts *Options, command string,
 ) (*planning.Proposal, error) {
-	if command != "rebuild" || opts.AsApplied || !specdir.HasSpec(dir) ||
-		opts.Locate(c, dir, command).IsOtherStack(ctx) {
+	if command != "rebuild" || opts.AsApplied || !opts.NeedsFiles(ctx, c, dir, command) {
 		return nil, nil
 	}
 	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
@@ -33,20 +31,13 @@ func loadForRebuild(
 }
 
 // printRebuildSource prints, before the question, which spec the new disks are built from.
-func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
-	if opts.JSON {
-		return nil
-	}
+func printRebuildSource(c *cli.Context, p *planning.Proposal) {
 	if p.Folder != nil {
 		c.Notef("New disks and config drives are built from the files here. Any " +
 			"other change in them waits for `novaplan apply`.")
-		return nil
+	} else {
+		c.Notef("New disks and config drives are built from the spec that was applied last: revision %d.", p.Plan.Base)
 	}
-	s, err := p.Session.Status(ctx, wire.StatusRequest{})
-	if err == nil {
-		c.Notef("New disks and config drives are built from the spec that was applied last: revision %d.", s.Revision)
-	}
-	return err
 }
 
 // checkAgainstFiles refuses a one-off event that the applied spec allows but the unapplied files do not. Either the

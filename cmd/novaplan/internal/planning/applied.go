@@ -1,12 +1,15 @@
 package planning
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // AppliedRevision returns the revision that is in force on the server, if the folder is known to have its spec, and
@@ -44,15 +47,30 @@ func (p *Proposal) IsWhole() bool {
 		o.Roll == nil && o.Rebalance == nil && o.RestoreAll == nil
 }
 
+// IsKnownToRun reports whether the folder is known to have the applied spec, and to want no other state than running of
+// the guests at some addresses.
+func (s *Source) IsKnownToRun(ctx context.Context, c *cli.Context, dir string, addresses []spec.Address) bool {
+	was, ok := specdir.Recall[specdir.Applied](&s.Loader, c, dir)
+	return ok && !slices.ContainsFunc(addresses, func(a spec.Address) bool {
+		return slices.ContainsFunc(was.Idle, a.Local().Covers)
+	}) && s.AppliedRevision(ctx, c, dir) > 0
+}
+
 // NoteApplied remembers that a revision has the spec of the proposal's folder.
 func (p *Proposal) NoteApplied(ctx context.Context, revision uint64) {
 	if p.Folder == nil || p.fingerprint.Digest == "" {
 		return
 	}
+	var idle []spec.Address
+	for i := range p.Folder.Spec.Instances {
+		if in := &p.Folder.Spec.Instances[i]; cmp.Or(in.State, spec.Running) != spec.Running {
+			idle = append(idle, in.Address.Local())
+		}
+	}
 	if r := findInForce(ctx, p.Session, revision); r != nil {
 		specdir.Remember(p.fingerprint, specdir.Applied{
 			Stack:   specdir.Stack{Name: p.Folder.Spec.Stack, Hostless: p.Folder.Spec.Tenant},
-			Cluster: p.Session.Peer.Cluster, Revision: revision, At: r.At,
+			Cluster: p.Session.Peer.Cluster, Revision: revision, At: r.At, Idle: idle,
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
+	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 	"github.com/novaplan/novaplan/spec/watch"
 )
@@ -40,6 +41,8 @@ type Applied struct {
 	Cluster  string    `json:"cluster"`
 	Revision uint64    `json:"revision"`
 	At       time.Time `json:"at"` // A restored record gives its numbers out again.
+	// Idle lists the instances whose blocks want another state than running.
+	Idle []spec.Address `json:"idle,omitempty"`
 }
 
 // FingerprintOf returns the fingerprint of a folder that l has just evaluated. It lists folders as they are now, so a
