@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/danielgtaylor/huma/v2"
 	"golang.org/x/time/rate"
@@ -48,6 +49,7 @@ type Handler struct {
 	tickets  sso.Tickets
 	budget   *budget.Budget
 	chunks   *convert.ChunkCache // nil unless the handler is Shared
+	checked  atomic.Value        // the last checkedSpec
 	trials   *budget.Queue
 	uploads  *budget.Queue
 	throttle *rate.Limiter

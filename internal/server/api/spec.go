@@ -3,8 +3,11 @@ package api
 import (
 	"cmp"
 	"context"
+	"strings"
+	"weak"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
 	"github.com/novaplan/novaplan/internal/server/api/scope"
 	"github.com/novaplan/novaplan/internal/server/api/validate"
@@ -30,10 +33,22 @@ func (h *Handler) decodeRequestSpec(ctx context.Context, s *wire.Spec) (*spec.Sp
 	if err != nil || h.CheckEvaluated == nil {
 		return decoded, err
 	}
-	if mistakes := h.CheckEvaluated(ctx, decoded, Catalog(h.Planner.State())); len(mistakes) > 0 {
-		return nil, diagnosticsError(mistakes)
+	st := h.Planner.State()
+	checked := checkedSpec{against: weak.Make(st.Desired)}
+	checked.digests = strings.Join(convert.Each(s.Chunks, func(c *wire.Chunk) string { return c.Digest }), " ")
+	if h.checked.Load() != checked { // An apply brings the spec that its plan has just brought.
+		if mistakes := h.CheckEvaluated(ctx, decoded, Catalog(st)); len(mistakes) > 0 {
+			return nil, diagnosticsError(mistakes)
+		}
+		h.checked.Store(checked)
 	}
 	return decoded, nil
+}
+
+// checkedSpec identifies a spec that had no mistakes, and the applied spec whose catalog it was checked against.
+type checkedSpec struct {
+	digests string
+	against weak.Pointer[state.Desired]
 }
 
 // resolveSpec returns the spec that a request refers to: its own, a kept revision's, a pending plan's, or nil for the

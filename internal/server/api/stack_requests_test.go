@@ -68,6 +68,18 @@ func TestEvaluatedSpecsAreChecked(t *testing.T) {
 	}
 }
 
+func TestASpecIsCheckedOnceForItsPlanAndItsApply(t *testing.T) {
+	h, checks := newTwoTeams(t), 0
+	h.ports.CheckEvaluated = func(context.Context, *spec.Spec, *spec.Spec) []wire.Diagnostic { checks++; return nil }
+	h.server = h.serve(h.ports)
+	for i, guests := range []int{1, 1, 2, 2} {
+		h.wantAnswer("shop", "POST /v1/plan", wire.PlanRequest{Spec: h.encoded(tenant("shop", guests))}, http.StatusOK, "")
+		if checks != guests {
+			t.Errorf("%d checks after %d requests", checks, i+1)
+		}
+	}
+}
+
 func TestChunksOfAStackExpandWithinItsMemory(t *testing.T) {
 	h, s := newTwoTeams(t), tenant("shop", 1)
 	h.ports.RequestMemory = 32 << 20
