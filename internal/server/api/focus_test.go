@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -37,6 +38,26 @@ func TestAnswersAboutOneGuestDoNotGrowWithTheFleet(t *testing.T) {
 			t.Errorf("answer %d has %d bytes among 4 guests, and %d among 60", i, small, large)
 		}
 	}
+}
+
+func TestOverviewOfOneGuestComesAgainOnlyIfItHasChanged(t *testing.T) {
+	h := newFixture(t)
+	c := h.as(state.Operator)
+	h.apply(c, h.encoded(fleet(3, "")), "r1")
+	cursor := ""
+	check := func(c *client.Client, rows int) {
+		t.Helper()
+		o, err := c.Overview(t.Context(), cursor, time.Nanosecond)
+		if err != nil || len(o.Instances) != rows || o.Full != (rows > 0) {
+			t.Fatalf("want %d rows: %+v, %v", rows, o, err)
+		}
+		cursor = o.Cursor
+	}
+	check(c.About("vm-1"), 1)
+	check(c.About("vm-1"), 0)
+	h.apply(c, h.encoded(fleet(4, "")), "r2")
+	check(c.About("vm-1"), 1)
+	check(c, 4)
 }
 
 func TestWordsFindTheirGuestsAsTheFleetChanges(t *testing.T) {

@@ -37,8 +37,11 @@ type overviewInput struct {
 	Stale bool   `query:"stale" doc:"whichever member answers, from what it knows"`
 }
 
-// overviewPoll is how often a waiting request checks for a new version.
-const overviewPoll = 100 * time.Millisecond
+const (
+	overviewPoll = 100 * time.Millisecond // how often a waiting request checks for a new version
+	focusPoll    = 500 * time.Millisecond // the same for a request about some guests, which builds its own
+	maxFocusRows = 500
+)
 
 func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wire.Overview], error) {
 	wait, err := parseWait(req.Wait)
@@ -54,16 +57,13 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 		if _, leads := h.Leader(); !leads && !c.stale { // Only the leader observes the hosts.
 			return nil, &wire.Error{Code: wire.CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
 		}
-		if f := h.findFocus(c.scope, st, convert.SpecInForce(st), req.words()); f != nil && req.Since == "" {
-			if err := reserveRows(ctx, len(f.has)); err != nil { // A pattern may stand for the whole fleet.
-				return nil, err
-			}
-			from := observation{st: st, seen: h.lastObserved(), focus: f}.excerpt()
-			o := overview.FromStatus(h.describeFleet(ctx, from, nil, nil), c.scope.Narrow(from.st))
-			o.Full, o.Now, o.Removed = true, time.Now().UTC(), []string{}
-			return respond(o)
+		v, pause := (*overview.Version)(nil), overviewPoll
+		// A pattern may stand for the whole fleet, which its feed has already.
+		if f := h.findFocus(c.scope, st, convert.SpecInForce(st), req.words()); f != nil && len(f.has) <= maxFocusRows {
+			v, pause = overview.Alone(h.buildOverviewOf(c.scope, f)), focusPoll
+		} else {
+			v = h.overview.Of(c.scope, h.buildOverview).Current(st.Index, req.Since)
 		}
-		v := h.overview.Of(c.scope, h.buildOverview).Current(st.Index, req.Since)
 		if v.Cursor() != req.Since || !time.Now().Before(deadline) {
 			if err := c.reserved.GrowForWork(ctx, int64(v.Rows())*budget.CostOfRow); err != nil {
 				return nil, err
@@ -72,20 +72,31 @@ func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wi
 			c.header.Del(IndexHeader) // A version may be older than the record.
 			return respond(v.Since(req.Since))
 		}
-		if err := loop.Sleep(ctx, overviewPoll); err != nil {
+		if err := loop.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // buildOverview builds a full overview from the record and the last observation.
-func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview {
-	seen, reported := h.lastObserved(), h.lastReported("")
+func (h *Handler) buildOverview(sc scope.Scope) *wire.Overview { return h.buildOverviewOf(sc, nil) }
+
+// buildOverviewOf is buildOverview for a focus. Only the whole fleet has the list of what needs attention, and the
+// addresses that guests report.
+func (h *Handler) buildOverviewOf(sc scope.Scope, f *focus) *wire.Overview {
+	from := observation{seen: h.lastObserved(), focus: f}
+	if f == nil {
+		from.reported = h.lastReported("")
+	}
 	st := h.Planner.State() // The record is read later, so that it has every operation that was observed.
-	s := h.buildStatus(sc, st, convert.SpecInForce(st), observation{seen: seen, reported: reported}, nil)
-	hideObservationLag(s, st, time.Now())
-	s.Attention = sc.Attention(st, attention.Find(h.AttentionInput(st, seen)))
-	o := overview.FromStatus(s, sc.Narrow(st))
+	from.st = st
+	from = from.excerpt()
+	s := h.buildStatus(sc, from.st, convert.SpecInForce(from.st), from, nil)
+	hideObservationLag(s, from.st, time.Now())
+	if f == nil {
+		s.Attention = sc.Attention(st, attention.Find(h.AttentionInput(st, from.seen)))
+	}
+	o := overview.FromStatus(s, sc.Narrow(from.st))
 	o.Summary.LastEvent = sc.LastEvent(st)
 	o.Summary.Unapplied = !sc.Confined && h.FolderDiffers != nil && h.FolderDiffers(st)
 	return o

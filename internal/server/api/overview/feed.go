@@ -2,6 +2,9 @@ package overview
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -70,6 +73,14 @@ type Version struct {
 	full             *wire.Overview
 	hosts, instances []uint64          // for each row of full, the version in which it last changed
 	removed          map[string]uint64 // by address, the version in which it disappeared
+}
+
+// Alone returns a version that belongs to no feed. Its cursor follows from its content, so a client gets all of it if
+// anything has changed, and otherwise no rows.
+func Alone(full *wire.Overview) *Version {
+	content := sha256.New()
+	_ = json.NewEncoder(content).Encode(full) // It is about to be sent as JSON.
+	return (&Version{series: fmt.Sprintf("%.8x-", content.Sum(nil)), full: &wire.Overview{}}).next(full)
 }
 
 // Cursor identifies the version.

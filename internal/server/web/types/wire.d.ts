@@ -173,7 +173,7 @@ declare namespace wire {
   interface Applied { request: string; revision: number; operations: unknown[] }
   interface Explanation {
     since?: string; change?: Change; unplaced?: Unplaced; placement?: Placement; messages?: Message[];
-    placed?: { at: string; placement?: Placement };
+    placed?: { at: string; placement?: Placement }; names: Record<string, string>;
   }
   interface WhatIfRequest {
     address: string; mode?: string; count?: number; state?: string; size?: WhatIfSize; new?: WhatIfNew;

@@ -3,8 +3,10 @@
 import { Problem } from './api.js';
 import { h, render } from './dom.js';
 import { fleetView } from './fleet.js';
+import { instanceAddress } from './format.js';
 import { frame, listTabs } from './frame.js';
 import { handleKey } from './keyboard.js';
+import { followAll } from './live.js';
 import { here } from './location.js';
 import { loginView } from './login.js';
 import { firstSession, followSession, linkRefusal } from './session.js';
@@ -40,7 +42,14 @@ function loadOthers() {
 }
 
 /** @returns {View} */
-const route = () => (here().kind ? routeOthers?.() ?? loadingView : fleetView());
+function route() {
+  const { kind, name } = here();
+  if (store.about && !(kind === 'instance' && (name === store.about || store.instances.has(instanceAddress(name))))) {
+    followAll();
+    return loadingView;
+  }
+  return kind ? routeOthers?.() ?? loadingView : fleetView();
+}
 
 /** @type {View} */
 const loadingView = {

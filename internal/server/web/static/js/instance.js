@@ -112,13 +112,19 @@ function activity(address) {
   return shown.length > 0 && h('ul.request.open', { 'aria-label': 'Operations' }, shown.map(operationLine));
 }
 
+/** @param {wire.Explanation} explained */
+function noteHostNames(explained) {
+  if (store.about) store.hostNames = new Map(Object.entries(explained.names));
+  return explained;
+}
+
 /** @param {string} name @param {Record<string, string>} parameters @returns {import('./app.js').View} */
 export function instanceView(name, parameters) {
   const address = instanceAddress(name);
   /** @type {Query<wire.InstanceDetail>} */
   const detail = new Query(() => get('instance', { address }, backups.hints()));
   /** @type {Query<wire.Explanation>} */
-  const explained = new Query(() => post('explain', { address, cached: true }));
+  const explained = new Query(() => post('explain', { address, cached: true }).then(noteHostNames));
   /** @type {Query<wire.History>} */
   const history = new Query(() => get('history', { address, limit: 6 }, fewRoutine));
   const events = oneOffEvents(address);

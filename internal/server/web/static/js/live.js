@@ -1,6 +1,7 @@
 // Keeps the store current: one request waits for rows that change, and one stream brings the progress of operations.
 
 import { asProblem, call } from './api.js';
+import { here } from './location.js';
 import { applyOverview, redraw, store } from './store.js';
 
 const waitSeconds = 20;
@@ -10,18 +11,38 @@ const graceSeconds = 10;
 /** Waits 1, 2, 4, 8 and then 15 seconds. @param {number} failures in a row before this one */
 export const backOff = (failures) => new Promise((resolve) => setTimeout(resolve, Math.min(2 ** failures, 15) * 1000));
 
+/** Whether a view has needed more than the guest on which the tab was opened. */
+let needsAll = false;
+let request = new AbortController();
+const hasAll = Promise.withResolvers();
+
+/** Returns the word for the guest whose view is shown, unless the whole fleet is needed. */
+function onlyGuest() {
+  needsAll ||= here().kind !== 'instance';
+  return needsAll ? '' : here().name;
+}
+
+/** Follows the whole fleet from now on. The promise is fulfilled once the store has it. */
+export function followAll() {
+  if (!needsAll) request.abort();
+  needsAll = true;
+  return hasAll.promise;
+}
+
 /** Follows the fleet, and returns when the session has ended. */
 export async function followFleet() {
   let since = '';
   for (let failures = 0; ; redraw()) {
     if (document.hidden && store.loaded) await pauseWhileHidden();
     const timeout = AbortSignal.timeout((waitSeconds + graceSeconds) * 1000);
-    const hidden = watchVisibility();
+    request = watchVisibility();
     try {
-      const query = { since, wait: since && `${waitSeconds}s` };
+      const [query, about] = [{ since, wait: since && `${waitSeconds}s` }, onlyGuest()];
+      const hints = about ? { 'Novaplan-About': encodeURIComponent(about) } : undefined;
       /** @type {wire.Overview} */
-      const overview = await call('GET', 'overview', { query, signal: AbortSignal.any([timeout, hidden.signal]) });
-      applyOverview(overview);
+      const overview = await call('GET', 'overview', { query, hints, signal: AbortSignal.any([timeout, request.signal]) });
+      applyOverview(overview, about);
+      if (!about) hasAll.resolve(undefined);
       since = overview.cursor;
       failures = 0;
       store.connection = 'live';
@@ -31,12 +52,12 @@ export async function followFleet() {
       const problem = asProblem(error);
       closeStream();
       if (problem.status === 401) return;
-      if (hidden.signal.aborted) continue;
+      if (request.signal.aborted) continue;
       since = '';
       await noteFailure(problem);
       await backOff(failures++);
     } finally {
-      hidden.abort();
+      request.abort();
     }
   }
 }
@@ -61,7 +82,7 @@ async function noteFailure(problem) {
   store.complaint = problem.code === 'unreachable' ? '' : problem.message;
   // Only a leader observes hosts, so its last answer is better than what another member knows.
   if (store.connection === 'stale' && !store.loaded) {
-    await call('GET', 'overview', { query: { stale: true } }).then(applyOverview, asProblem);
+    await call('GET', 'overview', { query: { stale: true } }).then((o) => applyOverview(o), asProblem);
   }
   redraw();
 }

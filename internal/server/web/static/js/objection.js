@@ -14,7 +14,7 @@ import { notice, problemNotice } from './widgets.js';
  */
 const unappliedSpecs = ([ask]) => ask.record ? [] : [
   ...store.summary.waiting.map(({ id }) => ({ from: { pending: id } })),
-  ...inFolder || store.summary.folder?.good ? [{ folder: true }] : [],
+  ...inFolder || (store.summary.folder?.good && store.summary.unapplied) ? [{ folder: true }] : [],
 ];
 
 /** Returns why a spec doesn't allow the events. @param {object} spec @param {wire.Ask[]} asks */

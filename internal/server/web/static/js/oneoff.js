@@ -3,6 +3,7 @@
 import { obstacle } from './capacity.js';
 import { h } from './dom.js';
 import { capitalize, command, dotted, short } from './format.js';
+import { followAll } from './live.js';
 import { Objection } from './objection.js';
 import { isEmpty } from './plan.js';
 import { editQuestion, powerActions, powerQuestion } from './power.js';
@@ -22,6 +23,7 @@ function checkbox(ask, flag, label) {
 
 /** @param {wire.Ask} ask */
 function destination(ask) {
+  followAll();
   const others = [...store.hosts.values()].filter((host) => host.address !== store.instances.get(ask.instance)?.host);
   return h('label', 'To', h('select', bind(ask.host ?? '', (host) => (ask.host = host)),
     h('option', { value: '' }, 'the scheduler’s choice'),

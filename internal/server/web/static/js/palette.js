@@ -2,6 +2,7 @@
 
 import { h, memo } from './dom.js';
 import { dotted, short } from './format.js';
+import { followAll } from './live.js';
 import { href } from './location.js';
 import { inFolder } from './place.js';
 import { hostFields, instanceFields, search } from './search.js';
@@ -36,6 +37,7 @@ let selected = 0;
 
 export function openPalette() {
   [open, text, selected] = [true, '', 0];
+  followAll();
   redrawNow();
 }
 
@@ -64,10 +66,11 @@ function close(target) {
 
 export function palette() {
   if (!open) return undefined;
-  /** @type {Target[]} */
-  const targets = cachedTargets(text, store.hosts, store.instances);
+  /** @returns {Target[]} */
+  const find = () => cachedTargets(text, store.hosts, store.instances);
+  const targets = find();
   const onkeydown = (/** @type {KeyboardEvent} */ event) => {
-    if (event.key === 'Enter') close(targets[selected]);
+    if (event.key === 'Enter') followAll().then(() => open && close(find()[selected]));
     else if (event.key === 'ArrowDown') selected = Math.min(selected + 1, targets.length - 1);
     else if (event.key === 'ArrowUp') selected = Math.max(selected - 1, 0);
     else return;

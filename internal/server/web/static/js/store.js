@@ -13,6 +13,10 @@ const empty = () => ({
   /** How many milliseconds the server's clock is ahead of the browser's. */
   skew: 0,
   loaded: false,
+  /** The word for the only guest that is followed, with its host. It is empty once the whole fleet is. */
+  about: '',
+  /** The names of hosts that answers about that guest have told. */
+  hostNames: /** @type {Map<string, string>} */ (new Map()),
   /** Counts the times that all was read again, as after a restart or a restore. */
   generation: 0,
   /** @type {wire.Summary} */
@@ -28,14 +32,16 @@ export const store = empty();
 /** Forgets the session and all that was read with it. */
 export const clearStore = () => Object.assign(store, empty(), { generation: store.generation + 1 });
 
-/** @param {wire.Overview} overview */
-export function applyOverview({ full, now, summary, hosts, instances, removed = [] }) {
+/** @param {wire.Overview} overview @param {string} [about] what it was asked about */
+export function applyOverview({ full, now, summary, hosts, instances, removed = [] }, about = '') {
   store.hosts = merge(full ? new Map() : store.hosts, hosts, removed);
   store.instances = merge(full ? new Map() : store.instances, instances, removed);
   store.summary = summary;
   store.skew = Date.parse(now) - Date.now();
+  if (full && !(about && store.loaded)) store.generation++; // An overview of one guest is always full.
   store.loaded = true;
-  if (full) store.generation++;
+  store.about = about;
+  if (!about) store.hostNames.clear();
 }
 
 /**
@@ -61,7 +67,9 @@ export const isTenant = () => Boolean(store.session?.stack);
 /** Reports whether buttons that change something are shown. */
 export const mayChange = () => isOperator() && store.connection === 'live';
 
-export const hostName = (address = '') => store.hosts.get(address)?.name ?? short(address);
+export const knownHostName = (address = '') => store.hosts.get(address)?.name ?? store.hostNames.get(address);
+
+export const hostName = (address = '') => knownHostName(address) ?? short(address);
 
 /** @param {string} time by the server's clock */
 export const secondsSince = (time) => (Date.now() + store.skew - Date.parse(time)) / 1000;

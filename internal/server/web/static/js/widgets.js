@@ -4,7 +4,7 @@ import { h } from './dom.js';
 import { duration, number, prefixOf, short } from './format.js';
 import { href } from './location.js';
 import { exactly } from './search.js';
-import { hostName, isTenant, redrawNow, secondsSince, store } from './store.js';
+import { hostName, isTenant, knownHostName, redrawNow, secondsSince, store } from './store.js';
 
 /** @import { Child, Props } from './dom.js' */
 
@@ -50,7 +50,7 @@ export const until = (time) => h('time', { datetime: time, title: new Date(time)
 
 /** Returns the address of the view of a host or an instance, if that exists. */
 export function hrefOf(address = '') {
-  if (store.hosts.has(address)) return href('host', hostName(address));
+  if (knownHostName(address)) return href('host', hostName(address));
   return store.instances.has(address) ? href('instance', short(address)) : undefined;
 }
 
@@ -61,7 +61,7 @@ export function hrefOf(address = '') {
 export function nameOf(address = '', name) {
   const guest = store.instances.get(address)?.name ?? (/(^|[./])instance\./.test(address) && name);
   return guest ? prefixOf(address) + guest :
-    store.hosts.get(address)?.name ?? address.replace(/^([\w-]+\/)?instance\./, '$1');
+    knownHostName(address) ?? address.replace(/^([\w-]+\/)?instance\./, '$1');
 }
 
 /** @param {string} [address] @param {string} [name] as for nameOf */

@@ -12,7 +12,8 @@ import { nameOf } from './widgets.js';
  */
 
 /** @type {Query<wire.Operations>} */
-const recent = new Query(() => get('operations', { limit: 200 }));
+const recent = new Query(() => get('operations', { limit: 200, instance: store.about && onlyAddress() }));
+const onlyAddress = () => (store.instances.size === 1 ? [...store.instances.keys()][0] : undefined);
 /** @type {wire.Operation[]} */
 const none = [];
 const versionOf = memo((/** @type {wire.Summary} */ { last_event: event, work }) =>

@@ -118,8 +118,9 @@ export class User {
   }
 
   /** Returns how many bytes have come over the network for this document, the API's too, but no updates or load. */
-  bytesLoaded() {
-    return this.page.evaluate(() => performance.getEntries().filter(({ name }) => !/since=|brief=/.test(name))
-      .reduce((sum, e) => sum + (e.transferSize ?? 0), 0));
+  bytesLoaded(path = '') {
+    return this.page.evaluate((part) => performance.getEntries()
+      .filter(({ name }) => name.includes(part) && !/since=|brief=/.test(name))
+      .reduce((sum, e) => sum + (e.transferSize ?? 0), 0), path);
   }
 }

@@ -70,6 +70,29 @@ const steps = {
     await until(async () => (await server.json('status')).trash.length === 1);
   },
 
+  async 'a tab that is opened on a guest follows only that one, until it needs the others'() {
+    const abouts = [];
+    const note = (request) => request.url().includes('v1/overview') && abouts.push(request.headers()['novaplan-about']);
+    const reopen = async () => {
+      await ann.visit('#/instance/web-a');
+      await ann.page.reload();
+      await ann.sees('backup done', '.timeline');
+    };
+    await reopen();
+    ann.page.on('request', note);
+    await server.run('reboot', 'web-a');
+    await ann.sees('reboot done', '.timeline');
+    assert.ok(abouts.length > 0 && abouts.every(Boolean), abouts.join());
+    ann.page.off('request', note);
+    await ann.keys('Control+k', ...'web-b', 'Enter');
+    await ann.sees('web-b', 'h1');
+    await reopen();
+    await ann.follow('Fleet');
+    await ann.sees('2 instances');
+    await reopen();
+    ann.hadNoErrors();
+  },
+
   async 'a stop is recorded with its reason, until the guest is started'() {
     await ann.press('Stop');
     await ann.page.getByLabel('Reason').fill('<b>leaks</b>');

@@ -91,5 +91,12 @@ test('500 hosts and 10,000 instances', async (t) => {
   await user.visit('#/spec');
   await user.follow('Next');
   await user.sees('Lines 1,001 to');
+
+  await user.visit('#/instance/vm%5B9999%5D');
+  await page.reload();
+  await user.sees('Best hosts');
+  const ofOne = await user.bytesLoaded('/v1/');
+  t.diagnostic(`answers for the view of one guest: ${ofOne} bytes`);
+  assert.ok(ofOne < 25_000, `${ofOne} bytes`);
   user.hadNoErrors();
 });
