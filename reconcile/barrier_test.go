@@ -1,7 +1,9 @@
 package reconcile_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,6 +72,23 @@ func TestASiteStartsThroughABarrier(t *testing.T) {
 		s.shutDown(inTime)
 		s.start()
 		s.checkTiersBooted(state.StartUp)
+	})
+}
+
+func TestAChainOfHeldCreatesHoldsUpNoRepair(t *testing.T) {
+	withWatchedFleet(t, 2, true, func(f *fleet) {
+		f.wantInstances(25)
+		f.spec.Instances[4].Host = f.spec.Hosts[0].Address
+		for i := 5; i < 25; i++ {
+			f.spec.Instances[i].DependsOn = []spec.Address{f.spec.Instances[i-1].Address}
+		}
+		defer f.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "DefineDomain"})()
+		f.tryToApply(time.Minute)
+		time.Sleep(time.Hour)
+		status, _ := f.c.DriftStatus()
+		if waits := fmt.Sprint(status.Waits); f.rec.State().Instances.Len() > 4 || strings.Contains(waits, "separated") {
+			t.Errorf("it waits for %s\n%s", waits, f.dump())
+		}
 	})
 }
 

@@ -1,8 +1,6 @@
 package drift
 
 import (
-	"slices"
-
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/planner/plan"
@@ -45,7 +43,7 @@ func EarlyStarts(st state.State, seen *observed.Fleet, p *plan.Plan) map[spec.Ad
 }
 
 // EarlyCreates returns the guests that a plan would create although a dependency doesn't exist and isn't created, each
-// with that dependency. A plan has no operation for one whose create has just failed.
+// with that dependency, and those that depend on them. A plan has no operation for one whose create has just failed.
 func EarlyCreates(st state.State, p *plan.Plan) map[spec.Address]spec.Address {
 	created, hasDependencies := map[spec.Address]bool{}, false
 	for i := range p.Operations {
@@ -57,19 +55,30 @@ func EarlyCreates(st state.State, p *plan.Plan) map[spec.Address]spec.Address {
 	if !hasDependencies {
 		return nil
 	}
-	absent := map[spec.Address]spec.Address{} // by their own addresses and those of their blocks
-	for i := range st.Desired.Spec.Instances {
-		if a := st.Desired.Spec.Instances[i].Address; !created[a] && !st.Exists(a) {
-			absent[a], absent[a.Block()] = a, a
+	naming := map[spec.Address][]*spec.Dependency{}
+	for _, d := range st.Desired.Spec.Dependencies() {
+		for _, name := range d.On {
+			naming[name] = append(naming[name], d)
 		}
 	}
-	early := map[spec.Address]spec.Address{}
-	for _, d := range st.Desired.Spec.Dependencies() {
-		at := slices.IndexFunc(d.On, func(name spec.Address) bool { return absent[name] != "" })
-		for i := 0; at >= 0 && i < len(d.By); i++ {
-			if a := d.By[i].Address; created[a] {
-				early[a] = absent[d.On[at]]
+	var absent []spec.Address
+	for i := range st.Desired.Spec.Instances {
+		if a := st.Desired.Spec.Instances[i].Address; !created[a] && !st.Exists(a) {
+			absent = append(absent, a)
+		}
+	}
+	early, isHeld := map[spec.Address]spec.Address{}, map[*spec.Dependency]bool{}
+	for next := 0; next < len(absent); next++ {
+		for _, name := range []spec.Address{absent[next], absent[next].Block()} {
+			for _, d := range naming[name] {
+				for i := 0; !isHeld[d] && i < len(d.By); i++ {
+					if a := d.By[i].Address; created[a] {
+						early[a], absent = absent[next], append(absent, a)
+					}
+				}
+				isHeld[d] = true
 			}
+			delete(naming, name)
 		}
 	}
 	return early
