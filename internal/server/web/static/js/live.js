@@ -37,7 +37,8 @@ export async function followFleet() {
     const timeout = AbortSignal.timeout((waitSeconds + graceSeconds) * 1000);
     request = watchVisibility();
     try {
-      const [query, about] = [{ since, wait: since && `${waitSeconds}s` }, onlyGuest()];
+      const about = onlyGuest();
+      const query = since && about === store.about ? { since, wait: `${waitSeconds}s` } : {};
       const hints = about ? { 'Novaplan-About': encodeURIComponent(about) } : undefined;
       /** @type {wire.Overview} */
       const overview = await call('GET', 'overview', { query, hints, signal: AbortSignal.any([timeout, request.signal]) });

@@ -89,6 +89,12 @@ const steps = {
     await reopen();
     await ann.follow('Fleet');
     await ann.sees('2 instances');
+    await ann.visit('#/instance/nobody');
+    await ann.page.reload();
+    await ann.sees(/nobody/, 'main');
+    const widened = ann.page.waitForRequest((request) => request.url().endsWith('v1/overview'));
+    await ann.follow('Fleet');
+    await widened; // With a cursor, it would wait for a change.
     await reopen();
     ann.hadNoErrors();
   },
