@@ -50,7 +50,7 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 		{Action: plan.AskBackup}, {Action: plan.AskRebuild}, {Action: plan.AskRevert}, {Action: plan.AskConfirm},
 		{Action: plan.AskRestore},
 	}
-	decided := map[state.Action]int{}
+	decided := map[string]int{}
 	property.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
 		w := newTestFleet(r, s)
@@ -68,12 +68,18 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 			o := plan.Options{Asks: asks, LeavesOthers: true, Leave: []string{plan.ReasonBackup}}
 			o.About = append([]spec.Address{subject}, Touched(w.st, asks)...)
 			for _, op := range compareWithWhole(r, w, o) {
-				decided[op.Action]++
+				decided[string(op.Action)]++
+				decided[string(op.Kind)]++
 			}
 		}
 		for _, in := range w.st.Instances.All() {
 			backup := w.backUp(string(in.Address), 1).Address()
 			compare(backup, plan.Ask{Action: plan.AskVerifyBackup, Instance: backup})
+			if in.Kept == nil && rapid.Bool().Draw(r, "unconfirmed") {
+				w.alter(string(in.Address), func(in *state.Instance) {
+					in.Kept = &state.Kept{Flavor: in.Flavor, Size: in.Size, At: w.now()}
+				})
+			}
 			for _, ask := range asks {
 				ask.Instance = in.Address
 				compare(in.Address, ask)
@@ -87,10 +93,11 @@ func TestExcerptsChangeNoPlan(t *testing.T) {
 			compare(in.Address)
 		}
 	})
-	for _, action := range []state.Action{
-		state.Reboot, state.Migrate, state.Create, state.Terminate, state.RebuildOrRestore, state.TendBackups,
+	for _, action := range []any{
+		state.Reboot, state.Migrate, state.Create, state.Terminate, state.RebuildOrRestore, state.Restore,
+		state.TendBackups, state.Confirm, state.Revert,
 	} {
-		if decided[action] == 0 && !t.Failed() {
+		if decided[fmt.Sprint(action)] == 0 && !t.Failed() {
 			t.Errorf("no excerpt has decided to %s", action)
 		}
 	}

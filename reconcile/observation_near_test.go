@@ -115,25 +115,28 @@ func TestOneOffsReadOnlyTheHostOfTheirGuest(t *testing.T) {
 	}
 }
 
-// The drift controller hasn't heard of the second domain, and the first one runs where it should.
+// The drift controller hasn't heard of the second domain, and the first one runs where it should. Ceph has no locks
+// that prevent this.
 func TestSharedDisksAreNotReplacedUnderASecondDomain(t *testing.T) {
-	withWatchedFleet(t, 3, true, func(f *fleet) {
-		replacing, _ := f.prepareOneOffs()
-		for _, a := range replacing {
+	for i, n := 0, 1; i < n; i++ { // After one refusal the controller knows of it.
+		withWatchedFleet(t, 3, true, func(f *fleet) {
+			replacing, _ := f.prepareOneOffs()
+			a := replacing[i]
+			n = len(replacing)
 			if p := f.planAsk(a); len(p.Operations) != 1 {
 				t.Errorf("%+v is refused without a second domain: %v", a, p.Errors)
 			}
-		}
-		defer f.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery})()
-		in, host := f.vm(0)
-		f.must(f.openHost(host%3+1).DefineDomain(f.t.Context(), f.definitionOf(in.UUID)))
-		for _, a := range replacing {
-			if _, seen, err := f.c.Plan(f.t.Context(), nil, plan.Options{Asks: []plan.Ask{a}}); err != nil ||
-				seen.Fresh != nil {
-				t.Errorf("%+v has read only %v: %v", a, seen.Fresh, err)
+			defer f.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery})()
+			in, host := f.vm(0)
+			other, second := f.openHost(host%3+1), f.definitionOf(in.UUID)
+			second.Disks = second.Disks[:1] // Its config drive is on the first host.
+			f.must(other.DefineDomain(f.t.Context(), second))
+			f.must(other.StartDomain(f.t.Context(), in.UUID))
+			if p := f.planAsk(a); len(p.Operations) > 0 || len(p.Errors) == 0 {
+				t.Errorf("%+v has %d operations, and the errors %v", a, len(p.Operations), p.Errors)
 			}
-		}
-	}, withVolume)
+		}, withVolume, func(f *fleet) { f.wantCephKey("key") })
+	}
 }
 
 func TestCommandsDoNotWaitForOtherHosts(t *testing.T) {

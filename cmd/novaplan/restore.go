@@ -199,7 +199,7 @@ func (r *restoreCommand) run() (err error) {
 	}
 	needed := wire.BackupFilter{Of: []string{string(r.at.Address), r.request.Name}}
 	r.at.Status, err = r.status(r.cmd.Context(), needed, r.request.Instance)
-	if err == nil && r.at.Status.Omitted > 0 && !r.isRecorded(r.at.Status) { // A new guest is modelled on others.
+	if err == nil && !r.isRecorded(r.at.Status) { // A new guest is modelled on others.
 		r.at.Status, err = r.status(r.cmd.Context(), needed)
 	}
 	if err != nil {

@@ -10,15 +10,17 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/specdir"
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
 // loadForRebuild loads the folder for a rebuild. It returns nil for other commands, with -as-applied, and if dir has no
-// spec or the applied one.
+// spec. An applied folder is loaded too, because the file or the checksum list of an image may have changed.
 func loadForRebuild(
 	ctx context.Context, c *cli.Context, dir string, opts *Options, command string,
 ) (*planning.Proposal, error) {
-	if command != "rebuild" || opts.AsApplied || !opts.NeedsFiles(ctx, c, dir, command) {
+	if command != "rebuild" || opts.AsApplied || !specdir.HasSpec(dir) ||
+		opts.Locate(c, dir, command).IsOtherStack(ctx) {
 		return nil, nil
 	}
 	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
