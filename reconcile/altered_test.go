@@ -314,6 +314,27 @@ func TestDeletedDiskKeepsItsGuestRunning(t *testing.T) {
 	}, "local", "shared")
 }
 
+// Only the guest's process keeps a deleted file alive, and the trash can't take it.
+func TestNoCommandEndsAGuestThatRunsOnADeletedFile(t *testing.T) {
+	for _, pattern := range []string{"*-root-g*", "*-volume*.qcow2"} {
+		withWatchedFleet(t, 3, true, func(f *fleet) {
+			asks, _ := f.prepareOneOffs()
+			in, host := f.vm(0)
+			f.must(f.world.DeleteFiles(fmt.Sprint("kvm", host), "/srv/vms/"+pattern))
+			for _, a := range append(asks, plan.Ask{Action: plan.AskStop, Instance: in.Address, Record: true},
+				plan.Ask{Action: plan.AskStop, Instance: in.Address, Record: true, Hard: true}) {
+				if p := f.planAsk(a); p.Blocked() == nil || p.Blocked().Code != plan.CodeFileGone {
+					t.Errorf("without %s, %+v is planned with %+v", pattern, a, p.Errors)
+				}
+			}
+			f.must(f.openHost(host).DestroyDomain(t.Context(), in.UUID))
+			if p := f.planAsk(plan.Ask{Action: plan.AskRestore, Instance: in.Address}); p.Blocked() != nil {
+				t.Errorf("without %s, the guest can't be restored once it is off: %+v", pattern, p.Errors)
+			}
+		}, withVolume)
+	}
+}
+
 func TestLapsesAreSeen(t *testing.T) {
 	inFleet(t, func(_ *testing.T, f *fleet) {
 		f.spec.Networks[0].Bridge, f.spec.Networks[0].LibvirtNetwork = "", "default"

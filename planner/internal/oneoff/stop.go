@@ -18,7 +18,7 @@ import (
 )
 
 // RecordStops plans the stops that are to be recorded, and nothing else. They are for emergencies, so neither other
-// work, nor an update limit, nor the trouble of a host holds them up.
+// work, nor an update limit, nor the trouble of a host holds them up. Only a lock does, and the loss of a disk.
 func RecordStops(given *input.Given, out *draft.Draft) *fleet.Hosts {
 	aside := draft.New(given)
 	hosts := survey.Hosts(given, aside)
@@ -112,6 +112,7 @@ func (s stopper) plan(open []*state.Operation) {
 		s.out.AddChange(ch)
 	default:
 		ch = s.shutDown()
+		survey.RefuseLosingFiles(s.given, s.out, inst)
 	}
 	s.withdraw(open, ch)
 	if set != nil {

@@ -40,6 +40,13 @@ func PutBackFiles(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out
 	}
 }
 
+// RefuseLosingFiles refuses the job that ends a guest, if that runs on a deleted file which novaplan can't make again.
+func RefuseLosingFiles(given *input.Given, out *draft.Draft, inst *fleet.Instance) {
+	if m := (mender{given, out, inst}); m.isSettled() && inst.Domain.Power.Active() {
+		m.checkDisks()
+	}
+}
+
 // mender decides about one instance that lacks files.
 type mender struct {
 	given *input.Given
@@ -51,16 +58,19 @@ func (m mender) hasJob(is func(*draft.Job) bool) bool {
 	return slices.ContainsFunc(m.out.JobsOf(m.inst.Address()), is)
 }
 
-// isSettled reports whether the guest is at rest, and keeps its disks.
+// isSettled reports whether the guest is at rest.
 func (m mender) isSettled() bool {
 	in, d := m.inst.Have, m.inst.Domain
 	return m.inst.Want != nil && in.Phase == state.Active && d != nil && d.Cluster != "" && !d.Migrating && !d.Held &&
 		!slices.ContainsFunc(m.out.Freeze, func(f state.Freeze) bool { return f.Instance == in.Address }) &&
-		!m.hasJob(func(j *draft.Job) bool {
-			return j.Approved || j.Op.Action == state.RebuildOrRestore || j.Op.Action == state.Revert ||
-				j.Op.Action == state.Unrescue
-		})
+		!m.hasJob(func(j *draft.Job) bool { return j.Approved })
 }
+
+func replacesDisks(j *draft.Job) bool {
+	return j.Op.Action == state.RebuildOrRestore || j.Op.Action == state.Revert || isUnrescue(j)
+}
+
+func isUnrescue(j *draft.Job) bool { return j.Op.Action == state.Unrescue }
 
 // isSurveyed reports whether the plan is to show all that is wrong with the instance, and not only to act on it.
 func (m mender) isSurveyed() bool {
@@ -68,16 +78,17 @@ func (m mender) isSurveyed() bool {
 	return len(m.given.Options.Asks) == 0 && !m.given.Options.IsMaintenance() && m.given.Owns(a) && m.given.Chooses(a)
 }
 
-func (m mender) decide() {
-	var remade []string
+// checkDisks returns the files that are gone and can be made again. If another one is gone, it reports that instead.
+func (m mender) checkDisks() (remade []string) {
 	seen, isActive := m.inst.Host.Observed, m.inst.Domain.Power.Active()
 	for _, d := range m.inst.Have.Disks {
 		isBlank := (d.Role == "config" || d.Role == "swap") && m.inst.Have.PoolOf(d).Traits().Files
 		switch base := m.given.Observed.LostBase(seen, d); {
+		case d.Role == state.DiskRescue && m.hasJob(isUnrescue):
 		case base != "" && (d.Found || !strings.HasPrefix(path.Base(base), "np-image-")):
 			m.report(base, "Put that file back from wherever you have it.",
 				AdviseWithoutBase(m.given.State, m.inst.Have, d, isActive))
-			return
+			return nil
 		case base != "":
 			remade = append(remade, base)
 		case !seen.IsDeleted(d), d.IsVolume() && !m.inst.Want.Attaches(d.Volume.Address):
@@ -85,11 +96,20 @@ func (m mender) decide() {
 			remade = append(remade, d.Path)
 		case isActive:
 			m.reportUnlinked(d)
-			return
+			return nil
 		default: // Locate has reported that its data is lost.
-			return
+			return nil
 		}
 	}
+	return remade
+}
+
+func (m mender) decide() {
+	if m.hasJob(replacesDisks) { // That is the way out for a guest that is off. The trash can't take a deleted file.
+		RefuseLosingFiles(m.given, m.out, m.inst)
+		return
+	}
+	remade := m.checkDisks()
 	if len(remade) > 0 && m.shouldPutBack() {
 		j := m.out.Act(m.inst, state.PutBack, plan.ActUpdate, state.Reason{
 			Code: plan.ReasonFoundNoFile, Message: "it couldn't start without " + phrase.List(remade, 4),
