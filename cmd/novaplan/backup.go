@@ -250,6 +250,7 @@ func (b *backupCommand) tend(action plan.AskAction, names []string) error {
 	for _, one := range all {
 		asks = append(asks, wire.Ask{Action: string(action), Instance: string(backupAddress(one))})
 	}
+	b.c.Guests = names
 	return b.ask(asks...)
 }
 

@@ -216,6 +216,7 @@ func (r *restoreCommand) run() (err error) {
 	if err := r.checkPlaceUnnamed(); err != nil {
 		return err
 	}
+	r.c.Guests = []string{r.request.Instance}
 	return r.ask(r.request)
 }
 

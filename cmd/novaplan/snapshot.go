@@ -120,6 +120,7 @@ func deleteSnapshots(c *cli.Context, cmd *cobra.Command, flags *apply.Options, n
 			address = spec.NewAddress("snapshot", name)
 		}
 		flags.Asks = append(flags.Asks, wire.Ask{Action: "discard", Instance: string(address)})
+		c.Guests = append(c.Guests, string(address))
 	}
 	return runRecorded(c, cmd, ".", wire.From{}, flags, "snapshot")
 }

@@ -37,7 +37,9 @@ func (f *finder) addBrokenStops() {
 			stop = advise.Command("stop %s -hard -despite-lock", a)
 		}
 		remedy := stop + " cuts its power, and " + advise.Command("start %s", a) + " ends the stop"
-		if in.StopBindsTenant() {
+		if in.Phase == state.Frozen {
+			remedy = "nothing stops it while it is frozen: begin with " + advise.Command("resolve %s", a)
+		} else if in.StopBindsTenant() {
 			remedy += "; both need a credential for the whole fleet"
 		}
 		f.add(keyOf(StopBroken, a, ""), "it runs on "+host.Name+", although it was "+in.RecordedStop.String(), remedy)

@@ -63,6 +63,9 @@ func (h *Handler) findFocus(sc scope.Scope, st state.State, desired *spec.Spec, 
 	}
 	for _, word := range words {
 		pattern := inventory.NewWord(word)
+		if b, ok := st.Backups.Get(word); ok { // The ID of a backup stands for its guest.
+			pattern = inventory.NewWord(string(b.Instance))
+		}
 		for _, a := range slices.Concat(index.search(pattern), st.Residents(spec.Address(word))) {
 			if names := namesOf(st, wanted, a); (!sc.Selected || sc.Owns(a)) && pattern.MayMean(a, names) {
 				fitted[word], f.has[a] = true, true
