@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,28 @@ func TestFailedBackupLeavesItsTrashAlone(t *testing.T) {
 		}
 		if inStore == 0 || f.rec.State().OpenOperations() > 0 {
 			f.t.Errorf("the backup goes on, or has trashed nothing in its store\n%s", f.dump())
+		}
+	})
+}
+
+// Only the trash asks whether a temporary copy has got users since it was given up.
+func TestResumedBackupLeavesItsTrashAlone(t *testing.T) {
+	withNAS(t, func(f *fleet) {
+		id := f.beginStoring()
+		f.kill()
+		op, _ := f.rec.State().Operations.Get(id)
+		in, _ := f.vm(0)
+		disks := f.world.Truth().Disks
+		isScratch := func(d sim.DiskTruth) bool { return strings.Contains(d.Name, "-scratch-") }
+		scratch := disks[slices.IndexFunc(disks, isScratch)]
+		f.mustCommit(state.Command{TrashFile: &state.TrashFile{
+			Operation: id, Epoch: op.Epoch, Host: in.Host, Pool: in.Pool, Why: "it can't be deleted now",
+			Disk: state.Disk{Role: "scratch", Path: scratch.Path, Format: "qcow2"},
+		}})
+		f.startController()
+		time.Sleep(2 * time.Hour)
+		if _, err := f.world.ReadFile("kvm1", scratch.Path); err != nil || f.rec.State().OpenOperations() > 0 {
+			f.t.Errorf("the file in the trash: %v\n%s", err, f.dump())
 		}
 	})
 }

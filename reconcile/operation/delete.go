@@ -55,8 +55,8 @@ func (r *Runner) deleteEntry(ctx context.Context, f journal.File) error {
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
 	}
-	if err != nil ||
-		!disk.IsAuxiliary(at.Name) && r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
+	mayHaveUsers := !disk.IsAuxiliary(at.Name) || f.Disk.Role == "scratch" // See disk.Target.Abandoned.
+	if err != nil || mayHaveUsers && r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
 		return err
 	}
 	written, err := r.mayHoldWrites(ctx, f, v)
