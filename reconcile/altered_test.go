@@ -1,6 +1,7 @@
 package reconcile_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
@@ -321,18 +323,83 @@ func TestNoCommandEndsAGuestThatRunsOnADeletedFile(t *testing.T) {
 			asks, _ := f.prepareOneOffs()
 			in, host := f.vm(0)
 			f.must(f.world.DeleteFiles(fmt.Sprint("kvm", host), "/srv/vms/"+pattern))
-			for _, a := range append(asks, plan.Ask{Action: plan.AskStop, Instance: in.Address, Record: true},
-				plan.Ask{Action: plan.AskStop, Instance: in.Address, Record: true, Hard: true}) {
+			for _, a := range asks {
 				if p := f.planAsk(a); p.Blocked() == nil || p.Blocked().Code != plan.CodeFileGone {
 					t.Errorf("without %s, %+v is planned with %+v", pattern, a, p.Errors)
 				}
 			}
-			f.must(f.openHost(host).DestroyDomain(t.Context(), in.UUID))
+			f.must(f.openHost(host).DestroyDomain(f.t.Context(), in.UUID))
 			if p := f.planAsk(plan.Ask{Action: plan.AskRestore, Instance: in.Address}); p.Blocked() != nil {
 				t.Errorf("without %s, the guest can't be restored once it is off: %+v", pattern, p.Errors)
 			}
 		}, withVolume)
 	}
+}
+
+func TestADeletedImageIsPutBackBeforeDisksAreReplaced(t *testing.T) {
+	for i, n := 0, 1; i < n; i++ {
+		withWatchedFleet(t, 2, false, func(f *fleet) {
+			asks, _ := f.prepareOneOffs()
+			n = len(asks)
+			f.must(f.approveInForce(plan.Options{Asks: asks[:1]})) // Its root disk is an overlay again.
+			f.must(f.world.DeleteFiles("kvm1", "/srv/vms/np-image-*.qcow2"))
+			p := f.planAsk(asks[i])
+			f.must(f.approveInForce(plan.Options{Asks: asks[i : i+1]}))
+			first, last := f.lastOperation(state.PutBack), f.lastOperation(p.Operations[len(p.Operations)-1].Action)
+			if first.Phase != state.Done || last.Phase != state.Done || !slices.Contains(last.After, first.ID) {
+				t.Errorf("%+v\n%s", asks[i], f.dump())
+			}
+		}, withVolume)
+	}
+}
+
+func TestRecordedStopSparesOnlyTheGuestThatRunsOnADeletedFile(t *testing.T) {
+	for _, lost := range []string{"root", "volume", "image", "root during a backup"} {
+		withWatchedFleet(t, 2, false, func(f *fleet) {
+			in, host := f.vm(0)
+			file := map[string]string{"volume": in.AttachedVolumes()[0].Path, "image": "/srv/vms/np-image-*.qcow2"}[lost]
+			if lost == "root during a backup" {
+				f.keepBackups()
+				defer f.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StreamDisks", After: 20 * time.Second})()
+				f.asks = []plan.Ask{{Action: plan.AskBackup, Instance: in.Address}}
+				f.approve()
+				time.Sleep(time.Second)
+				defer time.Sleep(time.Hour)
+				if f.rec.State().Busy(in.Address) == nil {
+					t.Fatal("the backup isn't running")
+				}
+			}
+			f.must(f.world.DeleteFiles(fmt.Sprint("kvm", host), cmp.Or(file, in.Disks[0].Path)))
+			var asks []plan.Ask
+			for _, a := range []spec.Address{in.Address, "instance.vm[1]"} { // They are on different hosts.
+				asks = append(asks, plan.Ask{Action: plan.AskStop, Instance: a, Record: true, Hard: true})
+			}
+			p, _, err := f.c.Plan(f.t.Context(), nil, plan.Options{Asks: asks})
+			if f.must(err); p.Blocked() != nil || len(p.Errors) != 1 || p.Errors[0].Code != plan.CodeFileGone ||
+				len(p.Stops) != 1 || len(p.Operations) != 1 || p.Operations[0].Instance == in.Address {
+				t.Errorf("%s: %d operations, and the errors %+v", lost, len(p.Operations), p.Errors)
+			}
+		}, withLocalPool, withVolume)
+	}
+}
+
+func TestARefusedStopHoldsUpNoOtherRepair(t *testing.T) {
+	withWatchedFleet(t, 2, false, func(f *fleet) {
+		in, host := f.vm(0)
+		name := fmt.Sprint("kvm", host)
+		f.world.SetCondition(name, sim.Hung)
+		f.must(f.approveInForce(plan.Options{Asks: []plan.Ask{{Action: plan.AskStop, Instance: in.Address, Record: true}}}))
+		f.world.SetCondition(name, sim.Up)
+		f.must(f.world.DeleteFiles(name, in.Disks[0].Path))
+		defer f.startDriftController(driftcontrol.Options{})()
+		time.Sleep(time.Hour)
+		other, otherHost := f.vm(1)
+		f.must(f.openHost(otherHost).DestroyDomain(f.t.Context(), other.UUID))
+		time.Sleep(time.Hour)
+		if f.runningTotal() != 4 || len(f.rec.State().RecordedStops()) != 1 {
+			t.Errorf("%d guests run\n%s", f.runningTotal(), f.dump())
+		}
+	}, withLocalPool)
 }
 
 func TestLapsesAreSeen(t *testing.T) {

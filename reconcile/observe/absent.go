@@ -96,6 +96,9 @@ func (ob Observer) noteAbsent(s *observedPool, o *observed.Host) {
 		return
 	}
 	for _, op := range ob.Adoptions.record.Running() {
+		if op.Action == state.SnapshotOrBackup || op.Action == state.CheckReady { // A recorded stop may queue behind it.
+			continue
+		}
 		if op.Volume != nil {
 			delete(s.absent.Names, path.Base(op.Volume.Path))
 		}

@@ -91,7 +91,8 @@ func (s stopper) plan(open []*state.Operation) {
 		s.out.Warn(plan.Message{Code: plan.CodeTransition, Address: a, Summary: string(a) + " is stopped already"})
 		return
 	}
-	if !s.ask.DespiteLock && guard.RefuseLockedStop(s.out, inst) {
+	if !s.ask.DespiteLock && guard.RefuseLockedStop(s.out, inst) ||
+		doubt == "" && survey.RefuseLosingFiles(s.given, s.out, inst) {
 		return
 	}
 	ch := &plan.Change{
@@ -112,7 +113,6 @@ func (s stopper) plan(open []*state.Operation) {
 		s.out.AddChange(ch)
 	default:
 		ch = s.shutDown()
-		survey.RefuseLosingFiles(s.given, s.out, inst)
 	}
 	s.withdraw(open, ch)
 	if set != nil {

@@ -40,11 +40,24 @@ func PutBackFiles(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out
 	}
 }
 
-// RefuseLosingFiles refuses the job that ends a guest, if that runs on a deleted file which novaplan can't make again.
-func RefuseLosingFiles(given *input.Given, out *draft.Draft, inst *fleet.Instance) {
-	if m := (mender{given, out, inst}); m.isSettled() && inst.Domain.Power.Active() {
-		m.checkDisks()
+// RefuseLosingFiles adds an error and returns true if a guest runs on a deleted file with data, for a stop that can't
+// wait until anything is put back.
+func RefuseLosingFiles(given *input.Given, out *draft.Draft, inst *fleet.Instance) bool {
+	m := mender{given, out, inst}
+	if !inst.Domain.Power.Active() {
+		return false
 	}
+	_, loss := m.checkDisks()
+	for _, d := range inst.Have.Disks {
+		if base := given.Observed.LostBase(inst.Host.Observed, d); loss == nil && base != "" {
+			loss = m.describeLoss(base, "`novaplan apply` puts that file back.",
+				AdviseWithoutBase(given.State, inst.Have, d, true))
+		}
+	}
+	if loss != nil {
+		out.Fail(*loss)
+	}
+	return loss != nil
 }
 
 // mender decides about one instance that lacks files.
@@ -78,38 +91,39 @@ func (m mender) isSurveyed() bool {
 	return len(m.given.Options.Asks) == 0 && !m.given.Options.IsMaintenance() && m.given.Owns(a) && m.given.Chooses(a)
 }
 
-// checkDisks returns the files that are gone and can be made again. If another one is gone, it reports that instead.
-func (m mender) checkDisks() (remade []string) {
+// checkDisks returns the files that are gone and can be made again, or else the message about another that is gone.
+func (m mender) checkDisks() (remade []string, loss *plan.Message) {
 	seen, isActive := m.inst.Host.Observed, m.inst.Domain.Power.Active()
 	for _, d := range m.inst.Have.Disks {
 		isBlank := (d.Role == "config" || d.Role == "swap") && m.inst.Have.PoolOf(d).Traits().Files
 		switch base := m.given.Observed.LostBase(seen, d); {
 		case d.Role == state.DiskRescue && m.hasJob(isUnrescue):
 		case base != "" && (d.Found || !strings.HasPrefix(path.Base(base), "np-image-")):
-			m.report(base, "Put that file back from wherever you have it.",
+			return nil, m.describeLoss(base, "Put that file back from wherever you have it.",
 				AdviseWithoutBase(m.given.State, m.inst.Have, d, isActive))
-			return nil
 		case base != "":
 			remade = append(remade, base)
 		case !seen.IsDeleted(d), d.IsVolume() && !m.inst.Want.Attaches(d.Volume.Address):
+		case isBlank && m.hasJob(replacesDisks):
 		case isBlank:
 			remade = append(remade, d.Path)
 		case isActive:
-			m.reportUnlinked(d)
-			return nil
+			return nil, m.describeUnlinked(d)
 		default: // Locate has reported that its data is lost.
-			return nil
+			return nil, nil
 		}
 	}
-	return remade
+	return remade, nil
 }
 
 func (m mender) decide() {
-	if m.hasJob(replacesDisks) { // That is the way out for a guest that is off. The trash can't take a deleted file.
-		RefuseLosingFiles(m.given, m.out, m.inst)
+	if m.hasJob(replacesDisks) && !m.inst.Domain.Power.Active() { // That is the way out, and nothing more can be lost.
 		return
 	}
-	remade := m.checkDisks()
+	remade, loss := m.checkDisks()
+	if loss != nil {
+		m.report(*loss)
+	}
 	if len(remade) > 0 && m.shouldPutBack() {
 		j := m.out.Act(m.inst, state.PutBack, plan.ActUpdate, state.Reason{
 			Code: plan.ReasonFoundNoFile, Message: "it couldn't start without " + phrase.List(remade, 4),
@@ -144,30 +158,33 @@ func endsGuest(j *draft.Job) bool {
 	return j.Change != nil && j.Change.Interrupts && j.Op.Variant().Guest != state.GuestPaused
 }
 
-// reportUnlinked reports a running guest whose data is in a deleted file.
-func (m mender) reportUnlinked(d state.Disk) {
+// describeUnlinked describes a running guest whose data is in a deleted file.
+func (m mender) describeUnlinked(d state.Disk) *plan.Message {
 	virsh, name := virshOn(m.given.State, m.inst.Have.Host), advise.Quote(m.inst.Domain.Name)
-	m.report(d.Path,
+	return m.describeLoss(d.Path,
 		fmt.Sprintf("To save its data: %s blockcopy %s %s %s --wait --finish --transient-job", virsh, name,
 			advise.Quote(d.Path), advise.Quote(d.Path+".saved")),
-		fmt.Sprintf("Then, or to give the data up: %s destroy %s. Rename the copy to the lost file.", virsh, name))
+		fmt.Sprintf("Then, or to give the data up: %s destroy %s. Rename the copy to the lost file.", virsh, name),
+		"That takes an operator of the host. Repeat a refused stop or restore afterwards.")
 }
 
-// report says that a file is gone which the plan doesn't put back. That blocks a plan which would stop the guest.
-func (m mender) report(file string, advice ...string) {
-	a := m.inst.Address()
-	message := plan.Message{Code: plan.CodeFileGone, Address: a, Source: m.inst.Source(), Detail: advice,
-		Summary: fmt.Sprintf("%s can't start: %s is gone from %s", a, file, m.inst.Host.Name())}
-	isActive := m.inst.Domain.Power.Active()
-	if isActive {
-		message.Summary = fmt.Sprintf("%s must not be stopped: it runs on %s, which is gone from %s",
-			a, file, m.inst.Host.Name())
+// describeLoss says that a file is gone which the plan doesn't put back.
+func (m mender) describeLoss(file string, advice ...string) *plan.Message {
+	format := "%s can't start: %s is gone from %s"
+	if m.inst.Domain.Power.Active() {
+		format = "%s must not be stopped: it runs on %s, which is gone from %s"
 	}
-	message.Blocks = isActive && m.hasJob(endsGuest)
-	if message.Blocks {
-		m.out.Fail(message)
+	return &plan.Message{Code: plan.CodeFileGone, Address: m.inst.Address(), Source: m.inst.Source(), Detail: advice,
+		Summary: fmt.Sprintf(format, m.inst.Address(), file, m.inst.Host.Name())}
+}
+
+// report adds the message about a loss, which blocks a plan that would stop the guest.
+func (m mender) report(loss plan.Message) {
+	loss.Blocks = m.inst.Domain.Power.Active() && m.hasJob(endsGuest)
+	if loss.Blocks {
+		m.out.Fail(loss)
 	} else if m.isSurveyed() || m.hasJob((*draft.Job).ChangesPower) {
-		m.out.WarnUnreached(message)
+		m.out.WarnUnreached(loss)
 	}
 }
 
