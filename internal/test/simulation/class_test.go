@@ -43,7 +43,7 @@ var mishaps = []struct {
 
 // TestFindingsHaveTheirClass checks that a freeze passes only if its remedy works and no invariant is broken.
 func TestFindingsHaveTheirClass(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	needReplay(t)
 	t.Parallel()
 	for i, m := range mishaps {
