@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -56,7 +55,7 @@ func tend(given *input.Given, out *draft.Draft, action plan.AskAction, kind stat
 		if b := given.State.Dependent(job.IDs); b != nil {
 			out.Fail(plan.Message{Code: plan.CodeTransition, Address: job.Subject, Blocks: true,
 				Summary: fmt.Sprintf("%s can't be deleted: %s depends on it", b.Parent, b.ID),
-				Detail:  []string{advise.Command("backup delete %s %s", b.Parent, b.ID) + " deletes both."}})
+				Detail:  []string{"Name it too, and any that depend on it. `novaplan backup list` shows them."}})
 			return
 		}
 		change.Details = append(change.Details, describeDiscard(given.State, job.IDs)...)

@@ -165,7 +165,7 @@ func (m mender) describeUnlinked(d state.Disk) *plan.Message {
 		fmt.Sprintf("To save its data: %s blockcopy %s %s %s --wait --finish --transient-job", virsh, name,
 			advise.Quote(d.Path), advise.Quote(d.Path+".saved")),
 		fmt.Sprintf("Then, or to give the data up: %s destroy %s. Rename the copy to the lost file.", virsh, name),
-		"That takes an operator of the host. Repeat a refused stop or restore afterwards.")
+		"You need access to the host for that. Afterwards, repeat any command that was refused.")
 }
 
 // describeLoss says that a file is gone which the plan doesn't put back.
