@@ -113,6 +113,7 @@ func TestTrashKeepsAChangedFileThatItsOwnerNames(t *testing.T) {
 			f.keepBackups()
 			f.do(backUp)
 			f.do(restoreLatest)
+			synctest.Wait() // The controller's work after the restore must not overlap the edits by hand.
 			written := map[string]sim.Data{f.only().Disks[0].Path: f.workByHand("kvm1", def.UUID, 6)}
 			h, former := f.world.OpenDirect("kvm1"), def.Disks[0].Path
 			f.must(h.DestroyDomain(t.Context(), def.UUID))
