@@ -207,6 +207,7 @@ func (t *transition) addPending(c *Approve, ops []Operation) *Refusal {
 		if refused := t.prepareOperation(&op, c); refused != nil {
 			return refused
 		}
+		t.followVolumeFiles(&op)
 		fresh[op.ID] = &op
 		ops[i] = op
 	}

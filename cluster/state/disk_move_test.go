@@ -150,3 +150,32 @@ func TestNoGuestGetsTheFileThatAVolumeLeaves(t *testing.T) {
 	m.mustRefuse(WrongPhase, start("3-1"))
 	m.must(start("3-2")) // An attach reads the file's name from the record.
 }
+
+// A plan knows only a provisional name for the file of a volume that is being filled.
+func TestNewGuestGetsTheFilledFileWheneverItIsApproved(t *testing.T) {
+	for name, approvedFirst := range map[string]bool{"during the filling": true, "after the filling": false} {
+		t.Run(name, func(t *testing.T) {
+			m := machineWithSpec(t, fleet(1, 1))
+			m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDefaults}})
+			v := Volume{Address: "volume.data", UUID: "ee0b6198-f527-5b41-bd29-8e0634112d26", Incarnation: 1,
+				Pool: Pool{Path: hostOf(m.st, h0).Inventory.Pools[0].Path}, Path: "/p/provisional", Bytes: 1 << 30}
+			m.must(m.newApproval(nil, Operation{ID: "2-1", Action: CreateVolume, Kind: FromImage, To: h0, Volume: &v}))
+			m.must(start("2-1"))
+			m.must(Command{Step: &Step{Operation: "2-1", Epoch: 1, Step: StepFilling + "filled"}})
+
+			create := createOp("3-1", web0, h0)
+			create.Build.Disks, create.After = []Disk{v.DiskFor(nil)}, []string{"2-1"}
+			if approvedFirst {
+				m.must(m.newApproval(nil, create))
+			}
+			m.must(Command{Finish: &Finish{Operation: "2-1", Epoch: 1}})
+			if !approvedFirst {
+				m.must(m.newApproval(nil, create))
+			}
+			m.must(start("3-1"))
+			if got := m.op("3-1").Build.Disks[0].Path; got != v.Pool.Dir()+"/filled" {
+				t.Errorf("the guest gets %s", got)
+			}
+		})
+	}
+}

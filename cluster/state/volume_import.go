@@ -34,17 +34,37 @@ func (t *transition) recordFilledFile(op *Operation) {
 	file := path.Join(op.Volume.Pool.Dir(), names[len(names)-1])
 	t.editVolume(op.Volume.Address, func(v *Volume) { v.Path = file })
 	for _, old := range slices.Collect(t.Open()) {
-		if old.Build == nil {
-			continue
-		}
-		i := slices.IndexFunc(old.Build.Disks, func(d Disk) bool { return d.Volume.UUID == op.Volume.UUID })
-		if i >= 0 {
-			next, build := *old, *old.Build
-			build.Disks = slices.Clone(build.Disks)
-			build.Disks[i].Path, next.Build = file, &build
+		if next := *old; next.setVolumeFile(op.Volume.UUID, file) {
 			t.setOperation(&next)
 		}
 	}
+}
+
+// followVolumeFiles gives a new instance the files that its volumes have at the approval. A volume gets another file
+// when it is filled or restored, which may have ended since the plan was made.
+func (t *transition) followVolumeFiles(op *Operation) {
+	if t.Level < levelDefaults || op.Action != Create || op.Build == nil {
+		return
+	}
+	for _, d := range op.Build.AttachedVolumes() {
+		if v, ok := t.Volumes.Get(string(d.Volume.Address)); ok && v.Pool.Dir() == d.Volume.Pool.Dir() {
+			op.setVolumeFile(v.UUID, v.Path)
+		}
+	}
+}
+
+// setVolumeFile sets the file of a volume in a copy of the operation's Build, and reports whether that has the volume.
+func (op *Operation) setVolumeFile(uuid, file string) bool {
+	if op.Build == nil {
+		return false
+	}
+	i := slices.IndexFunc(op.Build.Disks, func(d Disk) bool { return d.Volume.UUID == uuid })
+	if i >= 0 {
+		op.Build = new(*op.Build)
+		op.Build.Disks = slices.Clone(op.Build.Disks)
+		op.Build.Disks[i].Path = file
+	}
+	return i >= 0
 }
 
 // AwaitedSources returns the sources of the volumes that are yet to be filled; see spec.Volume.File. Nothing has to
