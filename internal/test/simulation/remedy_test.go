@@ -60,6 +60,14 @@ func (s *simulation) isSentToResolve(in *state.Instance) bool {
 	return false
 }
 
+// lacksNeededLayer reports whether the record says that a guest needs a layer which its domain doesn't have, as an
+// archive from before the merge does. The rounds of its replica then fail, and their error names resolve.
+func (s *simulation) lacksNeededLayer(in *state.Instance) bool {
+	d, ok := s.domainOf(s.world.Truth(), in)
+	return ok && s.isIdle(in) && s.newestRecord().ReplicaOf(in) != nil &&
+		slices.ContainsFunc(in.Layers, func(l state.Layer) bool { return l.Needed && !slices.Contains(d.Disks, l.Top) })
+}
+
 // resolveWhere runs novaplan resolve for the instances that need it. Nothing else is tried for a frozen guest, so one
 // that it leaves frozen keeps the fleet from converging.
 func (s *simulation) resolveWhere(needs func(*state.Instance) bool) {

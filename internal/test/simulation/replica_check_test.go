@@ -97,6 +97,7 @@ func (s *simulation) checkReplicasCatchUp() {
 	began := time.Now()
 	for len(s.findLaggingReplicas(began)) > 0 && time.Since(began) < catchUpDeadline {
 		time.Sleep(20 * time.Second)
+		s.resolveWhere(s.lacksNeededLayer)
 	}
 	for _, why := range s.findLaggingReplicas(began) {
 		s.stuckf("I6: after %s without faults, %s", catchUpDeadline, why)
