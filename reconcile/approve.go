@@ -163,11 +163,12 @@ func (c *Controller) prepareApproval(
 		len(plan.Stops) == 0 && command.Plan == "" && !command.EndsHold {
 		return nil, c.commitNote(ctx, command.SameSpec)
 	}
-	if len(plan.Operations) <= inlineOperations {
-		command.Operations = plan.Operations
+	ops := c.rec.State().WithMessage(plan.Operations, a.Message)
+	if len(ops) <= inlineOperations {
+		command.Operations = ops
 		return command, nil
 	}
-	chunks, err := state.EncodeOperations(plan.Operations)
+	chunks, err := state.EncodeOperations(ops)
 	if err != nil {
 		return nil, fmt.Errorf("approve: %w", err)
 	}

@@ -15,7 +15,7 @@ import (
 const DefaultFullEvery = 7
 
 // Backup is the schedule of an instance's backups. With a Pool, a Folder or a Bucket they hold all its disks.
-// Otherwise they are snapshots of its root disk, and FullEvery and the periods don't apply.
+// Otherwise they are snapshots, and FullEvery and the periods don't apply.
 type Backup struct {
 	Interval time.Duration `json:"interval"` // time between two backups
 	Keep     int           `json:"keep"`     // the newest ones
@@ -32,6 +32,10 @@ type Backup struct {
 	KeepMonthly int `json:"keep_monthly,omitempty"`
 	// VerifyBudget limits the reading of older backups in 30 days, in percent of a full one; 0 means DefaultVerifyBudget.
 	VerifyBudget int `json:"verify_budget,omitempty"`
+
+	// AllDisks makes the snapshots take all disks. RootOnly is set if the block says that they don't.
+	AllDisks bool `json:"all_disks,omitempty"`
+	RootOnly bool `json:"root_only,omitempty"`
 
 	// At is the time of day at which backups are due, in the layout TimeOfDay. With "", they are due one Interval after
 	// the last. See BackupSchedule.
@@ -87,6 +91,9 @@ func (l BackupLimits) BandwidthOf(block Address, rules *Backup) int {
 func (b *Backup) HasPlace() bool {
 	return b != nil && (b.Pool != "" || b.Folder != "" || b.Bucket != "")
 }
+
+// ChoosesDisks reports whether the block says which disks its snapshots take. b may be nil.
+func (b *Backup) ChoosesDisks() bool { return b != nil && (b.AllDisks || b.RootOnly) }
 
 // References returns pointers to the fields that refer to other blocks; unset ones are "". b may be nil.
 func (b *Backup) References() []*Address {

@@ -23,7 +23,7 @@ func (s *Snapshot) Image() Image {
 	return Image{Address: s.Address, Name: s.Name, Source: s.Source, Location: SnapshotLocation, Format: "qcow2"}
 }
 
-// IsImage reports whether the snapshot is of a root disk alone. Instances can be built from no other.
+// IsImage reports whether the snapshot is of a root disk alone.
 func (s *Snapshot) IsImage() bool { return !s.AllDisks && s.Volume == "" }
 
 // Of returns the instance or the volume that the snapshot is taken of.

@@ -1,10 +1,13 @@
 package state
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -14,8 +17,8 @@ const snapshotRetention = 24 * time.Hour
 // DiskSnapshot is a copy of an instance's root disk in a self-contained image file. Other pools cache it like any
 // image; the original stays until the snapshot is discarded.
 //
-// A snapshot of a whole guest or of a volume has Parts instead, and is no image. Pool and Disk are then those of the
-// part that has the label, which is a local one unless all are shared.
+// A snapshot of a whole guest or of a volume has Parts instead. Pool and Disk are then those of the part that has the
+// label, which is a local one unless all are shared.
 type DiskSnapshot struct {
 	Address    spec.Address      `json:"address"`  // snapshot.NAME
 	Instance   spec.Address      `json:"instance"` // the instance that it was taken from
@@ -36,6 +39,11 @@ type DiskSnapshot struct {
 
 	// Checksum, if set, is that of the file, and Digest only names it in caches; see PieceDigestPrefix.
 	Checksum string `json:"checksum,omitempty"`
+
+	// Message is the reason that was given for taking it.
+	Message string `json:"message,omitempty"`
+	// Only names the disks of an AllDisks snapshot for which fewer were asked, separated by commas.
+	Only string `json:"only,omitempty"`
 
 	AllDisks bool           `json:"all_disks,omitempty"`
 	Volume   spec.Address   `json:"volume,omitempty"` // the volume that it was taken from, if Instance is empty
@@ -60,14 +68,32 @@ func (s *DiskSnapshot) needsBlock() bool {
 // IsForDownload reports whether the snapshot, which may be nil, only serves a download.
 func (s *DiskSnapshot) IsForDownload() bool { return s != nil && s.Download != "" }
 
-// Image returns the snapshot as an image that instances can be built from.
+// Image returns the snapshot's root disk as an image that instances can be built from.
 func (s *DiskSnapshot) Image() *spec.Image {
-	const mib = 1 << 20
-	return &spec.Image{
-		Address: s.Address, Name: s.Address.Short(), Location: spec.SnapshotLocation, Checksum: s.Digest,
-		Format:  s.Disk.Format,
-		MinDisk: spec.MiB((s.Disk.Bytes + mib - 1) / mib), MinRAM: s.MinRAM, Properties: s.Properties,
+	image := &spec.Image{
+		Address: s.Address, Name: s.Address.Short(), Location: spec.SnapshotLocation, Checksum: s.ImageDigest(),
+		Format: s.Disk.Format, MinDisk: spec.MiB(s.Disk.MiB()), MinRAM: s.MinRAM, Properties: s.Properties,
 	}
+	if at := slices.IndexFunc(s.Parts, SnapshotPart.isRoot); at >= 0 {
+		root := s.Parts[at]
+		image.Format, image.MinDisk = root.Disk.Format, spec.MiB((&Disk{Bytes: root.Of.Bytes}).MiB())
+		if root.Image != nil {
+			image.MinRAM, image.Properties = root.Image.MinRAM, root.Image.Properties
+		}
+		if s.Guest != nil { // Only the domain tells the hardware of an adopted guest.
+			image.Properties = spec.MergeProperties(s.Guest.Properties, image.Properties)
+		}
+	}
+	return image
+}
+
+// ImageDigest returns what names the snapshot's root disk in caches, or "" if it has none. The file of a part may
+// change while its data doesn't, so the digest of a part is that of the guest and the time.
+func (s *DiskSnapshot) ImageDigest() string {
+	if !slices.ContainsFunc(s.Parts, SnapshotPart.isRoot) {
+		return s.Digest
+	}
+	return fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, s.UUID, s.At.UnixNano())))
 }
 
 // Wanted returns the desired spec with all snapshots added to its images, since instances can be built from them. A
@@ -100,6 +126,25 @@ func (st State) Wanted() *Desired {
 	}
 	desired.Index = &index
 	return &desired
+}
+
+// maxSnapshotMessage limits DiskSnapshot.Message, which the label has too.
+const maxSnapshotMessage = 200
+
+// WithMessage returns operations whose snapshots have the reason that was given for their approval, if all members can
+// keep that.
+func (st State) WithMessage(ops []Operation, message string) []Operation {
+	if message == "" || st.isBelow(levelDefaults) {
+		return ops
+	}
+	ops = slices.Clone(ops)
+	for i := range ops {
+		if s := ops[i].Snapshot; s != nil && !s.Temporary && s.ScheduledFor == "" {
+			ops[i].Snapshot = new(*s)
+			ops[i].Snapshot.Message = phrase.Truncate(message, maxSnapshotMessage)
+		}
+	}
+	return ops
 }
 
 // recordSnapshot records the snapshot that an operation has taken.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,8 +40,32 @@ func CutSnapshot(file string) (volume, name string, ok bool) {
 	return strings.Cut(file, "@")
 }
 
-// IsImage reports whether the snapshot is of a root disk alone. Instances can be built from no other.
+// UsedBytes returns the room that the part takes, or 0 if that isn't known.
+func (p SnapshotPart) UsedBytes() int64 {
+	if !p.Pool.Traits().Thin {
+		return p.Disk.Bytes
+	}
+	return p.Of.FileBytes
+}
+
+func (p SnapshotPart) isRoot() bool { return p.Of.Name == "root" }
+
+// IsImage reports whether the snapshot is a copy of a root disk alone, which needs no other copy to serve as an image.
 func (s *DiskSnapshot) IsImage() bool { return !s.AllDisks && s.Volume == "" }
+
+// Takes reports whether the snapshot is to have the disk of its guest that has a name.
+func (s *DiskSnapshot) Takes(name string) bool {
+	if only := cmp.Or(s.Download, s.Only); only != "" {
+		return slices.Contains(strings.Split(only, ","), name)
+	}
+	return true
+}
+
+// HasRoot reports whether the snapshot has a root disk.
+func (s *DiskSnapshot) HasRoot() bool { return slices.ContainsFunc(s.AllParts(), SnapshotPart.isRoot) }
+
+// LacksSystem reports whether the disk that the guest boots from was left out of the snapshot.
+func (s *DiskSnapshot) LacksSystem() bool { return s.Only != "" && !s.HasRoot() && s.BootPart() == nil }
 
 // Of returns the instance or the volume that the snapshot was taken of.
 func (s *DiskSnapshot) Of() spec.Address { return cmp.Or(s.Instance, s.Volume) }

@@ -189,7 +189,7 @@ func isBootDisk(d Disk) bool { return d.Role == "root" || d.Volume.Boot }
 
 // RestoresFirmware reports whether a restore brings back the boot disk, which the firmware state goes with.
 func (o *Operation) RestoresFirmware(in *Instance) bool {
-	if o.Backup == nil || o.Backup.Snapshot != nil && !o.Backup.Snapshot.AllDisks {
+	if s := o.SourceSnapshot(); o.Backup == nil || s != nil && (!s.AllDisks || s.LacksSystem()) {
 		return false
 	}
 	chosen := ParseDiskChoices(o.Backup.Disk)

@@ -100,14 +100,26 @@ func (st State) CheckLevel(s *spec.Spec, ops []Operation) error {
 		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return spec.IsSparseDigest(v.Digest) }) {
 		level = levelDefaults
 	}
+	if slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.Backup.ChoosesDisks() }) {
+		level = levelDefaults
+	}
 	for i := range ops {
 		op := &ops[i]
 		level = max(level, op.Variant().level)
-		if op.CutsPower || op.WasOn || op.WhileOff || op.resizesEvacuee() {
+		if op.CutsPower || op.WasOn || op.WhileOff || op.resizesEvacuee() || op.Snapshot != nil && op.Snapshot.Only != "" ||
+			op.Build != nil && (st.hasParts(s, op.Build.Image) || st.hasParts(s, op.Build.Rescue)) {
 			level = max(level, levelDefaults)
 		}
 	}
 	return st.needLevel(level)
+}
+
+// hasParts reports whether an image is a snapshot of more than a root disk, or will be one by its block in s.
+func (st State) hasParts(s *spec.Spec, image spec.Address) bool {
+	if taken, ok := st.Snapshots.Get(string(image)); ok {
+		return !taken.IsImage()
+	}
+	return slices.ContainsFunc(s.Snapshots, func(b spec.Snapshot) bool { return b.Address == image && !b.IsImage() })
 }
 
 // Storable returns a spec without the marks that a record of a level can't keep. They aren't settings: files that

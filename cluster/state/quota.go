@@ -185,7 +185,7 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	}
 	for _, s := range st.Snapshots.Prefix(prefix) {
 		if s.ScheduledFor != "" {
-			backups[s.ScheduledFor]++
+			backups[s.ScheduledFor] += max(1, len(s.Parts))
 		}
 		if !s.Temporary {
 			snapshots[s.Address] = max(1, len(s.Parts))
@@ -195,7 +195,9 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	for i := range open {
 		if op := &open[i]; op.Snapshot != nil && !op.IsScheduledCopy() && !op.Snapshot.Temporary {
 			snapshots[op.Snapshot.Address] = 1
-			if op.Snapshot.AllDisks {
+			if op.Snapshot.Only != "" {
+				snapshots[op.Snapshot.Address] += strings.Count(op.Snapshot.Only, ",")
+			} else if op.Snapshot.AllDisks {
 				snapshots[op.Snapshot.Address] = st.countDisks(op.Instance)
 			}
 		}
@@ -216,6 +218,9 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 		if b := in.Backup; b.HasPlace() { // The snapshots that it may have made before are counted above.
 			u.add(in.Address, spec.QuotaSnapshots, int64(toCome+b.KeepDaily+b.KeepWeekly+b.KeepMonthly))
 			continue
+		}
+		if in.Backup.AllDisks {
+			toCome *= st.countDisks(in.Address)
 		}
 		if have, ok := st.Instances.Get(string(in.Address)); ok {
 			toCome -= backups[have.UUID]

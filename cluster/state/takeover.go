@@ -25,6 +25,7 @@ func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 	s := *found
 	s.Address, s.Instance, s.Asked, s.At = op.Snapshot.Address, op.Instance, op.Snapshot.Asked, at
 	s.ScheduledFor, s.AllDisks, s.Temporary = op.Snapshot.ScheduledFor, op.Snapshot.AllDisks, op.Snapshot.Temporary
+	s.Only, s.Message = op.Snapshot.Only, op.Snapshot.Message
 	if op.Volume != nil {
 		s.Instance, s.Volume = "", op.Volume.Address
 	}

@@ -15,14 +15,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-const snapshotLong = `Snapshot copies the root disk of a guest into an image, while the guest keeps running. If the
-guest runs QEMU's guest agent, its file systems are quiesced for a moment. Otherwise the copy is what a
-power cut would leave. To boot instances from the copy, add a block snapshot "NAME" to the spec, and
-write image = snapshot.NAME.
+const snapshotLong = `Snapshot keeps all disks and volumes of a guest as they are at one instant, while the guest keeps
+running. If the guest runs QEMU's guest agent, its file systems are quiesced for a moment. Otherwise the
+snapshot is what a power cut would leave. With the address of a volume it takes that volume.
 
-With -all-disks it takes all disks and volumes of the guest at one instant. With the address of a volume
-it takes that volume. You can make volumes from these two kinds of snapshot, but you can't use them as
-an image.
+To boot instances from its root disk, add a block snapshot "NAME" to the spec, and write
+image = snapshot.NAME. You can also make volumes from any of its disks.
 
 To go back to a snapshot, use novaplan restore -snapshot. Snapshots stay in the pool of their disks, so
 use novaplan backup for a copy that survives the loss of that pool.` + namesHelp + `
@@ -32,22 +30,31 @@ A guest that has the name of a subcommand needs its address, such as instance.li
 func newSnapshot(c *cli.Context) *cobra.Command {
 	var name string
 	var allDisks bool
-	cmd := newOneOff(c, "snapshot ADDRESS...",
+	var disks []string
+	var cmd *cobra.Command
+	cmd = newOneOff(c, "snapshot ADDRESS...",
 		"Take snapshots of guests or volumes, or list and delete snapshots",
 		func(ask *wire.Ask) {
-			ask.Name, ask.AllDisks = name, allDisks
+			ask.Name, ask.Disk = name, strings.Join(disks, ",")
+			ask.AllDisks = allDisks && disks == nil &&
+				(spec.Address(ask.Instance).Kind() != "volume" || cmd.Flags().Changed("all-disks"))
 		}, "volume")
 	cmd.Long = snapshotLong
-	cmd.Example = `  novaplan snapshot -all-disks -name before_upgrade instance.db
-  novaplan snapshot -name golden instance.template    # copy the root disk into an image
+	cmd.Example = `  novaplan snapshot -name before_upgrade -message "PostgreSQL 19" instance.db
+  novaplan snapshot -name golden -disk root instance.template
   novaplan snapshot volume.data
   novaplan snapshot list`
 	cmd.Flags().StringVar(&name, "name", "",
 		"give the snapshot this `NAME`, instead of the instance's name and a number")
-	cmd.Flags().BoolVar(&allDisks, "all-disks", false, "take all disks and volumes of the guest at one instant")
+	cmd.Flags().StringArrayVar(&disks, "disk", nil, "take only this `DISK`, such as root or volume.data; may be repeated")
+	cmd.Flags().BoolVar(&allDisks, "all-disks", true,
+		"take all disks; with =false, copy only the root disk, into an image that cloud clients see")
 	cmd.AddCommand(newSnapshotList(c), newSnapshotDelete(c))
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, given []string) error {
+		if len(disks) > 0 && cmd.Flags().Changed("all-disks") {
+			return cli.UsageError(cmd, "-disk doesn't go with -all-disks")
+		}
 		err := run(cmd, given)
 		if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNotFound && len(given) == 2 &&
 			name == "" && strings.Contains(e.Message, strconv.Quote(given[1])) { // as in Proxmox and Incus
@@ -63,7 +70,8 @@ func newSnapshotList(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Short:   "List snapshots",
-		Long:    "List shows the snapshots: what each was taken of, when, where it is stored and how long it is kept.",
+		Long:    "List shows the snapshots: what each was taken of, when and why, where it is stored, how much room it " +
+			"takes and how long it is kept.",
 		Example: "  novaplan snapshot list",
 		Args:    cli.MaxArgs(0, "no arguments"),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return listSnapshots(c, cmd, asJSON) },

@@ -168,6 +168,9 @@ func describeBackup(in *block) any {
 		text += fmt.Sprintf(" (and %d daily, %d weekly, %d monthly) in %s%s",
 			b.KeepDaily, b.KeepWeekly, b.KeepMonthly, b.Pool+b.Bucket, b.Folder)
 	}
+	if b.ChoosesDisks() {
+		text += fmt.Sprintf(", all_disks %t", b.AllDisks)
+	}
 	if b.FullEvery != 0 {
 		text += fmt.Sprintf(", one of %d full", b.FullEvery)
 	}

@@ -126,7 +126,7 @@ type Ask struct {
 	// trash, by default the newest.
 	// For restore, it is the ID of the backup, by default the newest. For scan-backups, it is the folder.
 	Name string
-	// Disk lists, for restore, the only disks to bring back, separated by commas. A=B puts the backup's A into B.
+	// Disk lists the only disks to take or to bring back, separated by commas. A=B puts the backup's A into B.
 	Disk string
 	// Host is, for migrate, the destination's address or name; "" lets the scheduler choose. For restore and
 	// scan-backups, it has the local pool that is read.

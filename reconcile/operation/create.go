@@ -82,8 +82,8 @@ func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (g
 		return Image{}, err
 	}
 	if s, ok := r.env.Record.State().Snapshots.Get(string(image.Address)); ok {
-		if !s.IsImage() {
-			return Image{}, fmt.Errorf("%w: %s is not of a root disk alone", ErrImage, s.Address)
+		if !s.IsImage() { // Guests stand on a copy of a part, so that the snapshot can change its files.
+			return r.cacheSnapshot(ctx, h, to, s)
 		}
 		return r.ensureSnapshotImage(ctx, to, s)
 	}

@@ -19,10 +19,14 @@ import (
 
 // snapshotSteps make an image of an instance's root disk without stopping the guest.
 func snapshotSteps() []Step {
-	return slices.Concat([]Step{stampRequestStep(), thawStep()}, imageSteps(), []Step{{
+	return slices.Concat([]Step{stampRequestStep(), thawStep()}, imageSteps(), []Step{surveySnapshotsStep()})
+}
+
+func surveySnapshotsStep() Step {
+	return Step{
 		Name: "survey", Do: noteUnsoundSnapshots,
 		Does: "For a scheduled snapshot, look at the files of the earlier ones. A broken one displaces no good one.",
-	}})
+	}
 }
 
 // thawStep comes before all that could keep a resumed copy waiting. The undo of the copy thaws too.
@@ -248,15 +252,19 @@ func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *st
 func (r *Runner) cacheSnapshot(
 	ctx context.Context, h hypervisor.Host, to spec.Address, s *state.DiskSnapshot,
 ) (Image, error) {
+	root, err := s.Part("root")
+	if err != nil {
+		return Image{}, fmt.Errorf("%w: %w", ErrImage, err)
+	}
 	pool := r.cachePool()
 	format := disk.TraitsOf(pool).Format
 	// The copy outlasts this call while other operations wait for it, so it gets a runner of its own.
 	own := *r
 	own.base = r.base.Fork()
 	own.inst = nil // Its steps leave the recorded instance alone.
-	file := disk.NewCopiedFile(format, s.Disk.Bytes, s.Digest, func(ctx context.Context, volume string) error {
+	file := disk.NewCopiedFile(format, root.Disk.Bytes, s.ImageDigest(), func(ctx context.Context, volume string) error {
 		into := transfer.Request{To: disk.Named(to, pool, volume), Format: format}
-		err := own.copySnapshotPart(ctx, s, s.AllParts()[0], into)
+		err := own.copySnapshotPart(ctx, s, root, into)
 		if errors.Is(err, ErrLost) { // Only this operation may be over, so the others try again.
 			return fmt.Errorf("%w: %v", hypervisor.ErrUnknown, err)
 		}
@@ -301,15 +309,7 @@ func noteUnsoundSnapshots(ctx context.Context, r *Runner) error {
 		if s.ScheduledFor != r.inst.UUID || !st.Rotates(s) {
 			continue
 		}
-		at := disk.At(s.Host, s.Pool, s.Disk.Path)
-		if s.Pool.Shared {
-			at.Host = r.inst.Host
-		}
-		v, err := r.readFile(ctx, at)
-		if err == nil && s.FileBytes != 0 && v.FileBytes != s.FileBytes {
-			err = errors.New("its file has another length")
-		}
-		if err != nil && ctx.Err() == nil {
+		if err := r.checkSnapshotFiles(ctx, s); err != nil && ctx.Err() == nil {
 			r.warn(fmt.Sprintf("%s doesn't count: %s", s.Address, err))
 			if err := r.commitOnce(ctx, state.StepUnsoundPrefix+s.Disk.Path); err != nil {
 				return err
@@ -317,4 +317,23 @@ func noteUnsoundSnapshots(ctx context.Context, r *Runner) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// checkSnapshotFiles fails if a file of a snapshot is missing, out of reach, or has another length than was recorded.
+func (r *Runner) checkSnapshotFiles(ctx context.Context, s *state.DiskSnapshot) error {
+	for _, p := range s.AllParts() {
+		holder, _, _ := state.CutSnapshot(p.Disk.Path)
+		at := disk.At(s.Host, p.Pool, holder)
+		if p.Pool.Shared {
+			at.Host = r.inst.Host
+		}
+		v, err := r.readFile(ctx, at)
+		if err != nil {
+			return err
+		}
+		if p.Of.FileBytes != 0 && v.FileBytes != p.Of.FileBytes {
+			return errors.New("its file has another length")
+		}
+	}
+	return nil
 }

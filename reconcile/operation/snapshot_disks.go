@@ -25,6 +25,7 @@ func snapshotDisksSteps() []Step {
 			Is: arePartsTaken, Do: takeParts, Undo: deleteParts},
 		{Name: "verify", Does: "Verify the sizes of the copies, and record the checksums of files.", Do: verifyParts},
 		{Name: "label", Does: "Write the label that identifies the snapshot if the record is lost.", Do: labelSnapshot},
+		surveySnapshotsStep(),
 	}
 }
 

@@ -67,6 +67,12 @@ var backupFields = []field[backupBlock]{
 		withDoc("bucket that gets a copy of each backup; false for none"),
 	refOrFalse("encrypt_with", "backup_key", func(b *backupBlock) *spec.Address { return &b.Key }).
 		withDoc("key that encrypts the backups and their copies; false leaves that to the bucket"),
+	newField("all_disks", "bool", func(a *arg, b *backupBlock) {
+		if all, ok := a.boolean(); ok {
+			b.AllDisks, b.RootOnly = all, !all
+		}
+	}).withDefaultDoc("false; required with volumes").
+		withDoc("without a place: whether the snapshots take all disks and volumes, or only the root disk"),
 	intField("full_every", 1, 100, func(b *backupBlock) *int { return &b.FullEvery }).
 		withDefaultDoc("by age and changes").
 		withDoc("one of this many backups is full, the others are incremental"),
@@ -133,6 +139,9 @@ func (ev *evaluator) overrideBackup(it *blockItem, sc scope) *spec.Backup {
 	if b.At != "" {
 		b.StartWithin = cmp.Or(b.StartWithin, inherited.StartWithin)
 	}
+	if b.HasPlace() && it.content.attr(backupTable.sch, "all_disks") == nil { // It was meant for other guests' snapshots.
+		b.AllDisks, b.RootOnly = false, false
+	}
 	switch {
 	case b.disabled:
 		if it.content.attr(backupTable.sch, "enabled") == nil {
@@ -168,14 +177,17 @@ func (ev *evaluator) checkBackup(at hcl.Range, b *backupBlock) {
 	case b.Bucket != "" && b.CopyTo == b.Bucket:
 		ev.errorOnce(at, "Invalid value for copy_to", "The backups are in that bucket already. Name another one, or "+
 			"write copy_to = false.")
+	case b.HasPlace() && b.RootOnly:
+		ev.errorOnce(at, "Invalid value for all_disks", "Backups in a pool, a folder or a bucket have all disks. Leave "+
+			"all_disks out.")
 	case !b.HasPlace() && b.CopyTo+b.Key != "":
 		ev.errorOnce(at, "No place for backups", "copy_to and encrypt_with need a pool, a folder or a bucket in the "+
-			"backup block. Without one, it takes snapshots of the root disk.")
+			"backup block. Without one, it takes snapshots.")
 	case !b.HasPlace() && b.FullEvery+b.KeepDaily+b.KeepWeekly+b.KeepMonthly > 0:
 		ev.errorOnce(at, "No place for backups", "full_every, keep_daily, keep_weekly and keep_monthly need "+
-			"a pool or a folder in the backup block. Without one, it takes snapshots of the root disk.")
+			"a pool or a folder in the backup block. Without one, it takes snapshots.")
 	case !b.HasPlace() && b.VerifyBudget > 0:
 		ev.errorOnce(at, "No place for backups", "verify_budget needs a pool, a folder or a bucket in the backup block. "+
-			"Without one, it takes snapshots of the root disk.")
+			"Without one, it takes snapshots.")
 	}
 }

@@ -17,7 +17,7 @@ var snapshotTable = (&table[spec.Snapshot]{
 		addressOnly(newField("instance", "address of an instance", setSnapshotInstance)).
 			withDoc("the source instance, which may be removed afterwards"),
 		boolField("all_disks", func(s *spec.Snapshot) *bool { return &s.AllDisks }).withDefaultDoc("false").
-			withDoc("takes all of the instance's disks and volumes at one instant; that is no image"),
+			withDoc("takes all of the instance's disks and volumes at one instant"),
 		sourceField("volume", "volume", func(s *spec.Snapshot) *spec.Address { return &s.Volume }).
 			withDoc("the source volume, instead of an instance"),
 	},

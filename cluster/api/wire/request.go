@@ -56,7 +56,7 @@ type Ask struct {
 	Hard     bool   `json:"hard,omitempty" doc:"of a reboot or a recorded stop: cut the power"`
 	Cold     bool   `json:"cold,omitempty" doc:"of a migration: shut the guest down for it"`
 	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own. Of a restore: the ID of the backup. Of a reboot: the firmware state that was set aside. Of a scan: the folder"`
-	Disk     string `json:"disk,omitempty" doc:"of a restore: the only disks to bring back, separated by commas; A=B puts the backup's disk A into the instance's B"`
+	Disk     string `json:"disk,omitempty" doc:"of a snapshot: the only disks to take, separated by commas. Of a restore: the only disks to bring back; A=B puts the backup's disk A into the instance's B"`
 	Host     string `json:"host,omitempty" doc:"of a migration: name or address of the host to go to; without it the scheduler chooses. Of a scan or restore: the one that has the local pool"`
 	From     string `json:"from,omitempty" doc:"of a restore: the folder, or the address of the pool, in which a scan has found the backup"`
 	Snapshot string `json:"snapshot,omitempty" doc:"of a restore: the snapshot to bring back instead of a backup, or trash.NAME for replaced disks in the trash"`

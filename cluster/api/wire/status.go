@@ -269,8 +269,13 @@ type DiskSnapshot struct {
 	Rotated bool   `json:"rotated,omitempty"` // newer backups will replace it
 	Shared  bool   `json:"shared,omitempty"`  // all of it is in shared pools
 
-	// A snapshot of a whole guest or of a volume is no image. DiskMiB is then the sum of its disks.
+	Message string `json:"message,omitempty"` // the reason that was given for taking it
+	// UsedBytes is the room that its files take. It is 0 for what lies inside a Ceph volume, and may be for older ones.
+	UsedBytes int64 `json:"used_bytes,omitempty"`
+
+	// In a snapshot of a whole guest or of a volume, DiskMiB is the sum of its disks.
 	AllDisks bool   `json:"all_disks,omitempty"`
+	Fewer    bool   `json:"fewer,omitempty"`  // some disks of the guest were left out on request
 	Volume   string `json:"volume,omitempty"` // the source volume, if Instance is empty
 	Disks    string `json:"disks,omitempty"`  // their names, separated by commas, as in Ask.Disk
 

@@ -86,7 +86,7 @@ func checkAskFields(ask wire.Ask) error {
 			plan.AskSnapshot, plan.AskRevert, plan.AskRestore, plan.AskScanBackups,
 		}},
 		{"replica", ask.Replica, []plan.AskAction{plan.AskRestore}},
-		{"disk", ask.Disk != "", []plan.AskAction{plan.AskRestore}},
+		{"disk", ask.Disk != "", []plan.AskAction{plan.AskSnapshot, plan.AskRestore}},
 		{"from", ask.From != "", []plan.AskAction{plan.AskRestore}},
 		{"snapshot", ask.Snapshot != "", []plan.AskAction{plan.AskRestore}},
 	} {

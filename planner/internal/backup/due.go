@@ -219,11 +219,11 @@ func planCopy(given *input.Given, out *draft.Draft, b *dueCopy, address spec.Add
 		reason.Message = fmt.Sprintf("the last one is %s old", phrase.Age(given.Now.Sub(b.Last)))
 	}
 	var op state.Operation
-	detail := fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(b.have.Size.DiskMiB<<20))
+	var details []string
 	if !b.want.Backup.HasPlace() {
-		op = snapshot.ScheduledOperation(address, b.have.UUID, reason)
+		op = snapshot.ScheduledOperation(address, b.want.Backup, b.have.UUID, reason)
 	} else if job, ok := backupJobOf(given, out, b.want); ok {
-		op, detail = state.BackupOperation(job, reason), describeCopy(b.want, b.have, job)
+		op, details = state.BackupOperation(job, reason), []string{describeCopy(b.want, b.have, job)}
 		op.Backup.Full = b.full
 	} else {
 		return
@@ -232,11 +232,14 @@ func planCopy(given *input.Given, out *draft.Draft, b *dueCopy, address spec.Add
 	if b.volume != nil {
 		op.Instance, op.Volume = "", b.volume
 	}
+	if op.Snapshot != nil {
+		details = snapshot.Describe(given, out, &op)
+	}
 	out.Add(&draft.Job{
 		Op: op, From: -1, To: -1, Occupant: given.Occupant(b.have),
 		RunsFirst: slices.ContainsFunc(b.jobs, func(j *draft.Job) bool { return j.Op.Action == state.RebuildOrRestore }),
 	}, &plan.Change{
 		Address: b.want.Address, Name: b.want.Address.Short(), Action: plan.ActScheduledCopy, From: b.have.Host,
-		Reason: reason, Details: []string{detail}, Facts: plan.Facts{Snapshot: op.Snapshot != nil},
+		Reason: reason, Details: details, Facts: plan.Facts{Snapshot: op.Snapshot != nil},
 	})
 }

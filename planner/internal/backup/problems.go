@@ -64,7 +64,7 @@ func findOtherDisks(st state.State, have *state.Instance, seen *observed.Fleet) 
 // CopyOf returns the disks that a backup block has QEMU copy, and the pool that it writes them to.
 func CopyOf(s *spec.Spec, b *spec.Backup, have *state.Instance) (disks []state.Disk, into state.Pool) {
 	for _, d := range have.BackedUpDisks() {
-		if b.HasPlace() || d.Name == "root" {
+		if b.HasPlace() || b.AllDisks || d.Name == "root" {
 			disks = append(disks, d.Disk)
 		}
 	}

@@ -41,7 +41,7 @@ func OnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 				"Give it a backup block with a pool or a folder, and apply that first:",
 				"  backup {", `    interval = "24h"`, `    folder   = "backups"`, "  }",
 				guard.Advise(inst, plan.Ask{Action: plan.AskSnapshot},
-					advise.Command("snapshot %s", inst.Address())+" copies its root disk into its own pool."),
+					advise.Command("snapshot %s", inst.Address())+" keeps its disks as they are now, in their own pools."),
 			}})
 		return
 	}

@@ -161,6 +161,7 @@ func (w *hasher) operation(op *state.Operation) {
 	w.assignments(op)
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))
+		w.flag("only "+op.Snapshot.Only, op.Snapshot.Only != "")
 	}
 	if op.Backup != nil {
 		w.backupJob(op.Backup, op.Kind)

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -32,6 +33,39 @@ func ReportExposures(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	e.checkSources()
 	e.checkShares()
 	e.checkFolders()
+	e.checkSchedules()
+}
+
+// checkSchedules refuses a new schedule of snapshots that would leave out a guest's volumes unasked. An applied one
+// keeps its meaning, and gets a warning in the plan that attaches the first volume.
+func (e exposures) checkSchedules() {
+	isUndecided := func(in *spec.Instance) bool {
+		return in.Backup != nil && !in.Backup.HasPlace() && !in.Backup.ChoosesDisks()
+	}
+	var applied map[spec.Address]bool // whether a block had volumes, if it had such a schedule
+	for i := range e.given.Spec.Instances {
+		in := &e.given.Spec.Instances[i]
+		if len(in.Attach) == 0 || !isUndecided(in) {
+			continue
+		}
+		if applied == nil {
+			applied = map[spec.Address]bool{}
+			moves := refs.IndexMoves(e.given.Spec.Moved)
+			for k := range e.base.Instances {
+				if was := &e.base.Instances[k]; isUndecided(was) {
+					block := moves.Follow(was.Address).Block()
+					applied[block] = applied[block] || len(was.Attach) > 0
+				}
+			}
+		}
+		if hadVolumes, isOld := applied[in.Address.Block()]; !hadVolumes {
+			e.report(!isOld, plan.Message{Address: in.Address, Source: in.Source,
+				Summary: fmt.Sprintf("the scheduled snapshots of %s would lack its volumes", in.Address),
+				Detail: []string{"Write all_disks = true in the backup block. " +
+					"To take only the root disk, write all_disks = false."}})
+			applied[in.Address.Block()] = true
+		}
+	}
 }
 
 // report refuses a risk that is new, and otherwise warns of it, except in the plan of a one-off command.

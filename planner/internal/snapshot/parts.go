@@ -11,14 +11,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// plannedParts returns the names, sizes and pools of the disks that a job will take. A size is 0 if it isn't known.
-func plannedParts(given *input.Given, out *draft.Draft, j *draft.Job) (parts []state.SnapshotPart) {
+// plannedParts returns the names, sizes and pools of the disks that an operation will take. A size is 0 if it isn't
+// known.
+func plannedParts(given *input.Given, out *draft.Draft, op *state.Operation) (parts []state.SnapshotPart) {
 	add := func(name string, pool state.Pool, bytes int64) {
-		if name == "root" || j.Op.Kind == state.OfDisks {
+		if op.Snapshot.Takes(name) && (name == "root" || op.Kind == state.OfDisks) {
 			parts = append(parts, state.SnapshotPart{Of: state.BackupDisk{Name: name, Bytes: bytes}, Pool: pool})
 		}
 	}
-	if v := j.Op.Volume; v != nil {
+	if v := op.Volume; v != nil {
 		bytes := v.Bytes
 		if want := given.Index.Volumes[v.Address]; want != nil { // It may grow first.
 			bytes = max(bytes, int64(want.Size)<<20)
@@ -26,8 +27,8 @@ func plannedParts(given *input.Given, out *draft.Draft, j *draft.Job) (parts []s
 		add(string(v.Address.Local()), v.Pool, bytes)
 		return parts
 	}
-	in, _ := given.State.Instances.Get(string(j.Op.Instance))
-	if create := out.FindJob(state.Create, j.Op.Instance); create != nil {
+	in, _ := given.State.Instances.Get(string(op.Instance))
+	if create := out.FindJob(state.Create, op.Instance); create != nil {
 		in = create.Op.Build
 	}
 	if in == nil {
@@ -47,11 +48,14 @@ func plannedParts(given *input.Given, out *draft.Draft, j *draft.Job) (parts []s
 	return parts
 }
 
-// describeParts says which disks are copied.
-func describeParts(parts []state.SnapshotPart) (details []string) {
+// Describe says which disks an operation takes instantly, and which it copies.
+func Describe(given *input.Given, out *draft.Draft, op *state.Operation) (details []string) {
+	if in, ok := given.State.Instances.Get(string(op.Instance)); ok && op.Kind != state.OfDisks {
+		return []string{fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(in.Size.DiskMiB<<20))}
+	}
 	var instant, copied []string
 	var bytes int64
-	for _, p := range parts {
+	for _, p := range plannedParts(given, out, op) {
 		if p.Pool.Traits().InstantSnapshots {
 			instant = append(instant, p.Of.Name)
 		} else {
@@ -87,7 +91,7 @@ func warnBorrowed(out *draft.Draft, in *state.Instance, s *state.DiskSnapshot) {
 	}
 }
 
-// refuseAsImage drops the jobs that would boot a guest from a snapshot that is no image.
+// refuseAsImage drops the jobs that would boot a guest from a snapshot without a root disk.
 func refuseAsImage(given *input.Given, out *draft.Draft) {
 	for _, j := range out.Jobs {
 		var image spec.Address
@@ -103,14 +107,14 @@ func refuseAsImage(given *input.Given, out *draft.Draft) {
 		}
 		s, taken := given.State.Snapshots.Get(string(image))
 		if taking := out.SnapshotJob(image); !taken && taking != nil {
-			s = taking.Op.Snapshot
+			s = new(*taking.Op.Snapshot)
+			s.Parts = plannedParts(given, out, &taking.Op)
 		}
-		if s != nil && !s.IsImage() {
+		if s != nil && !s.HasRoot() {
 			j.Dropped = true
 			out.Fail(plan.Message{
 				Code: plan.CodeNoImage, Address: j.Op.Instance, Source: given.Index.Instances[j.Op.Instance].Source,
-				Summary: fmt.Sprintf("%s can't boot from %s: only a snapshot of a root disk is an image",
-					j.Op.Instance, image),
+				Summary: fmt.Sprintf("%s can't boot from %s, which has no root disk", j.Op.Instance, image),
 				Detail: []string{
 					"Make a volume with snapshot = " + string(image.Local()) + ", and attach it with boot = true.",
 				},

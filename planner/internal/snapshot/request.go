@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
@@ -31,13 +32,38 @@ func TakeOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, a
 		guard.ReportWrongPower(out, inst, "be copied", "there")
 		return
 	}
-	planSnapshot(given, out, inst.Address(), inst.Have, askedSnapshot(address, ask), draft.AskReason(ask))
+	s := askedSnapshot(address, ask)
+	if ask.Disk == "" || ask.Download || chooseDisks(out, inst.Have, s, ask.Disk) {
+		planSnapshot(given, out, inst.Address(), inst.Have, s, draft.AskReason(ask))
+	}
+}
+
+// chooseDisks limits a snapshot to the disks whose names are separated by commas, or adds an error.
+func chooseDisks(out *draft.Draft, in *state.Instance, s *state.DiskSnapshot, names string) bool {
+	var all []string
+	for _, d := range in.BackedUpDisks() {
+		all = append(all, d.Name)
+	}
+	chosen := strings.Split(names, ",")
+	for _, name := range chosen {
+		if !slices.Contains(all, name) {
+			out.Fail(plan.Message{Code: plan.CodeVolume, Address: in.Address, Blocks: true,
+				Summary: fmt.Sprintf("%s has no disk %.64q", in.Address, name),
+				Detail:  []string{"Choose from " + phrase.List(all, 32) + "."}})
+			return false
+		}
+	}
+	s.AllDisks = true
+	if only := slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(chosen, name) }); len(only) < len(all) {
+		s.Only = strings.Join(only, ",")
+	}
+	return true
 }
 
 // TakeVolumeOnRequest is TakeOnRequest for a volume.
 func TakeVolumeOnRequest(given *input.Given, volumes *volume.Ledger, out *draft.Draft, ask *plan.Ask) error {
-	if ask.AllDisks {
-		return errors.New("-all-disks goes with an instance")
+	if ask.AllDisks || ask.Disk != "" && !ask.Download {
+		return errors.New("-all-disks and -disk go with an instance")
 	}
 	address, ok := chooseAddress(given, out, ask.Instance.Tenant(), ask.Name, ask.Instance.Label())
 	if !ok {

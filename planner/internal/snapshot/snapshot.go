@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
@@ -50,7 +51,8 @@ func isToBeTaken(given *input.Given, holds input.Holds, out *draft.Draft, s *spe
 // warnOtherScope warns if a block asks for other disks than its snapshot has.
 func warnOtherScope(given *input.Given, out *draft.Draft, b *spec.Snapshot) {
 	s, taken := given.State.Snapshots.Get(string(b.Address))
-	if !taken || !given.Owns(b.Address) || s.AllDisks == b.AllDisks && s.IsImage() == b.IsImage() {
+	if !taken || !given.Owns(b.Address) || b.IsImage() && s.HasRoot() ||
+		s.AllDisks == b.AllDisks && s.IsImage() == b.IsImage() && s.Only == "" {
 		return
 	}
 	out.WarnUnreached(plan.Message{Code: plan.CodeNameTaken, Address: b.Address, Source: b.Source,
@@ -60,6 +62,8 @@ func warnOtherScope(given *input.Given, out *draft.Draft, b *spec.Snapshot) {
 
 func describeScope(s *state.DiskSnapshot) string {
 	switch {
+	case s.Only != "":
+		return strings.ReplaceAll(s.Only, ",", ", ") + " of " + string(s.Instance)
 	case s.AllDisks:
 		return "all disks of " + string(s.Instance)
 	case s.IsImage():
@@ -155,12 +159,15 @@ func planSnapshot(
 		change.From, j.Op.From, j.Occupant = in.Host, in.Host, given.Occupant(in)
 	}
 	if s.AllDisks {
-		j.Op.Kind, change.Details[0] = state.OfDisks, "of all disks of "+string(instance)
-		change.Details = append(change.Details, describeParts(plannedParts(given, out, j))...)
+		scope := *s
+		scope.Instance = instance
+		j.Op.Kind, change.Details[0] = state.OfDisks, "of "+describeScope(&scope)
+	}
+	if s.AllDisks && s.Only == "" {
 		warnBorrowed(out, in, s)
-	} else if in != nil {
-		change.Details = append(change.Details,
-			fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(in.Size.DiskMiB<<20)))
+	}
+	if s.AllDisks || in != nil {
+		change.Details = append(change.Details, Describe(given, out, &j.Op)...)
 	}
 	for _, before := range out.JobsOf(instance) {
 		if before.Approved { // That job may leave the instance on another host.
@@ -180,7 +187,7 @@ func refuseRootless(
 	}
 	m := plan.Message{Code: plan.CodeVolume, Address: s.Address, Blocks: s.Asked,
 		Summary: fmt.Sprintf("%s can't be made: %s has no root disk", s.Address, instance),
-		Detail:  []string{"Take a snapshot of its boot volume, or of all its disks with -all-disks."}}
+		Detail:  []string{"Take a snapshot of its boot volume, or of all its disks."}}
 	if block := given.Index.Images[s.Address]; block != nil {
 		m.Source, m.Detail = block.Source, []string{"Write all_disks = true, or name its boot volume with volume."}
 	}
@@ -238,7 +245,11 @@ func ScheduledAddress(given *input.Given, in *spec.Instance, taken map[spec.Addr
 }
 
 // ScheduledOperation returns the operation that takes a scheduled snapshot of the instance with a UUID.
-func ScheduledOperation(address spec.Address, uuid string, reason state.Reason) state.Operation {
-	s := &state.DiskSnapshot{Address: address, ScheduledFor: uuid}
-	return state.Operation{Action: state.SnapshotOrBackup, Snapshot: s, Reason: reason}
+func ScheduledOperation(address spec.Address, rules *spec.Backup, uuid string, reason state.Reason) state.Operation {
+	s := &state.DiskSnapshot{Address: address, ScheduledFor: uuid, AllDisks: rules.AllDisks}
+	op := state.Operation{Action: state.SnapshotOrBackup, Snapshot: s, Reason: reason}
+	if s.AllDisks {
+		op.Kind = state.OfDisks
+	}
+	return op
 }

@@ -114,7 +114,7 @@ func (c *volumeCopier) take(s *state.DiskSnapshot, reason state.Reason) error {
 	}
 	c.out.Add(j, &plan.Change{
 		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshotOrBackup, From: host, Reason: reason,
-		Details: append([]string{of}, describeParts(plannedParts(c.given, c.out, j))...),
+		Details: append([]string{of}, Describe(c.given, c.out, &j.Op)...),
 	})
 	return nil
 }
@@ -148,7 +148,7 @@ func (c *volumeCopier) fill(j *draft.Job, want *spec.Volume) error {
 	case taking != nil && c.needs(taking, j, map[*draft.Job]bool{}):
 		return fmt.Errorf("%s needs it first, which is a cycle: give one of them another source", want.CopyOf())
 	case taking != nil:
-		source = &state.DiskSnapshot{Address: s.Address, AllDisks: true, Parts: plannedParts(c.given, c.out, taking)}
+		source = &state.DiskSnapshot{Address: s.Address, AllDisks: true, Parts: plannedParts(c.given, c.out, &taking.Op)}
 		j.WaitFor(taking)
 	case !recorded:
 		return fmt.Errorf("there is no %s; `novaplan snapshot list` shows what there is", s.Address)

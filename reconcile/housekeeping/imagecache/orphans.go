@@ -84,7 +84,7 @@ func abandonedImages(st state.State) (images []*state.CachedImage) {
 		}
 	}
 	for _, s := range st.Snapshots.All() {
-		kept[spec.CacheKey(s.Address, s.Digest)] = true
+		kept[spec.CacheKey(s.Address, s.ImageDigest())] = true
 	}
 	for op := range st.Open() {
 		blocks := append(operation.ImagesToFetch(st, op), op.Instance, op.Image)

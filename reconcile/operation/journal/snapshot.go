@@ -41,7 +41,7 @@ func (j Journal) Parts(token string) (all []Part) {
 		if j.Op.Volume != nil {
 			return d.Volume.UUID != j.Op.Volume.UUID
 		}
-		return j.Op.Snapshot.IsForDownload() && d.Name != j.Op.Snapshot.Download
+		return j.Op.Snapshot != nil && !j.Op.Snapshot.Takes(d.Name)
 	})
 	var sizes []int64
 	for _, text := range j.StepsWith(StepSizes + token + " ") {

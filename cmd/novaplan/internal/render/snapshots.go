@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/phrase"
 )
 
 // Snapshots lists the snapshots of instances and volumes. It names the columns that it leaves out in notes.
@@ -15,8 +16,8 @@ func Snapshots(w, notes io.Writer, s *wire.Status, o Options) error {
 		return err
 	}
 	t := o.Table()
-	t.Spare = []string{"MADE", "GUEST", "HOST", "DISK", "HOW"}
-	t.Row("SNAPSHOT", "OF", "MADE", "DISK", "HOST", "KEPT", "HOW", "GUEST")
+	t.Spare = []string{"MADE", "USED", "MESSAGE", "GUEST", "HOST", "DISK", "HOW"}
+	t.Row("SNAPSHOT", "OF", "MADE", "DISK", "HOST", "KEPT", "HOW", "GUEST", "USED", "MESSAGE")
 	guest := GuestColumn(s.Snapshots, func(one *wire.DiskSnapshot) (string, string) {
 		return one.Instance, cmp.Or(one.Contents, &wire.SnapshotContents{}).Guest.Name
 	})
@@ -24,10 +25,11 @@ func Snapshots(w, notes io.Writer, s *wire.Status, o Options) error {
 		one := &s.Snapshots[i]
 		of := cmp.Or(one.Instance, one.Volume)
 		if one.AllDisks {
-			of += " (" + cmp.Or(textIf(!t.Narrow, one.Disks), "all disks") + ")"
+			of += " (" + cmp.Or(textIf(!t.Narrow || one.Fewer, one.Disks), "all disks") + ")"
 		}
 		t.Row(one.Address, of, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
-			cmp.Or(textIf(one.Shared, "shared"), one.Host), retentionText(one), one.How, guest(one))
+			cmp.Or(textIf(one.Shared, "shared"), one.Host), retentionText(one), one.How, guest(one),
+			textIf(one.UsedBytes > 0, phrase.RoughBytes(one.UsedBytes)), one.Message)
 	}
 	return t.Write(w, notes)
 }

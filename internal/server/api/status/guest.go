@@ -32,9 +32,10 @@ func describeGuest(g state.BackupGuest) wire.BackupGuest {
 	return out
 }
 
-// describeContents returns nil for the snapshot of a volume. One that records no guest gets the present size and NICs.
+// describeContents returns nil for a snapshot without a guest's system. One that records no guest gets the present
+// size and NICs.
 func describeContents(st state.State, s *state.DiskSnapshot) *wire.SnapshotContents {
-	if s.Instance == "" {
+	if s.Instance == "" || s.LacksSystem() {
 		return nil
 	}
 	b := s.AsBackup()

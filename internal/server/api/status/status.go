@@ -100,10 +100,10 @@ func (v *fleetView) addTrash(s *wire.Status) {
 
 func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
 	var names []string
-	var mib int64
+	var mib, used int64
 	shared := true
 	for _, p := range s.AllParts() {
-		shared = shared && p.Pool.Shared
+		shared, used = shared && p.Pool.Shared, used+p.UsedBytes()
 		if mib += p.Disk.MiB(); !s.IsImage() {
 			names = append(names, p.Of.Name)
 		}
@@ -113,6 +113,6 @@ func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
 		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
 		DiskMiB: mib, At: s.At, How: describeConsistency(s.Still, s.Running),
 		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.ScheduledFor != "", Rotated: v.st.Rotates(s),
-		Contents: describeContents(v.st, s),
+		Contents: describeContents(v.st, s), Message: s.Message, UsedBytes: used, Fewer: s.Only != "",
 	}
 }
