@@ -53,8 +53,12 @@ declare namespace wire {
     security_groups?: string[]; security_rules?: string[]; closed?: boolean; open_nics?: string[];
     guest_addresses?: { ip: string; mac: string }[];
     disks: Disk[]; boot_volume?: string;
-    snapshots: { address: string; at: string; how: string; disks?: string; backup?: boolean }[];
+    snapshots: DiskSnapshot[];
     backups?: Backup[]; backups_omitted?: number;
+  }
+  interface DiskSnapshot {
+    address: string; at: string; how: string; disks?: string; fewer?: boolean; backup?: boolean;
+    message?: string; used_bytes?: number;
   }
   interface Backup {
     id: string; uuid: string; at: string; where: string; parent?: string; how: string; flaw?: string;
@@ -167,7 +171,7 @@ declare namespace wire {
   }
   interface Ask {
     action: string; instance: string; hard?: boolean; cold?: boolean; name?: string; host?: string;
-    snapshot?: string; all_disks?: boolean; record?: boolean; reason?: string;
+    snapshot?: string; all_disks?: boolean; disk?: string; record?: boolean; reason?: string;
   }
   interface PlanRequest { from?: { pending?: string; revision?: number }; options?: { asks: Ask[] } }
   interface Applied { request: string; revision: number; operations: unknown[] }

@@ -5,7 +5,7 @@ import { backupList } from './backups.js';
 import { h } from './dom.js';
 import { explanation } from './explain.js';
 import {
-  bytes, command, dotted, flavorName, instanceAddress, number, pairs, position, prefixOf, short, size,
+  bytes, command, dotted, fineBytes, flavorName, instanceAddress, number, pairs, position, prefixOf, short, size,
 } from './format.js';
 import { eventText } from './history.js';
 import { hasConsole, stateLabel } from './instances.js';
@@ -84,6 +84,15 @@ const facts = (i) => h('dl.facts',
   fact('Created', i.created && ago(i.created)),
   fact('UUID', i.uuid && h('small', i.uuid)));
 
+/** @param {wire.DiskSnapshot} snapshot @param {(address: string) => Child} actions */
+const snapshotRow = ({ address, message, at, how, disks = 'root', fewer, used_bytes: used }, actions) => [
+  [short(address), message && h('p.soft', message)],
+  [ago(at), h('p.meta', how)],
+  `${fewer ? 'only ' : ''}${disks.replaceAll(',', ', ')}`,
+  used ? fineBytes(used) : h('span', { title: 'unknown' }, '–'),
+  actions(address),
+];
+
 /** @param {wire.InstanceDetail} instance @param {(address: string) => import('./dom.js').Child} actions */
 const storage = ({ disks, snapshots, host_name: host }, actions) => [
   disks.length > 0 && h('section', h('h2', 'Disks'), plainTable(['Disk', 'Size', 'Written', 'Pool'], disks.map((d) => [
@@ -92,10 +101,9 @@ const storage = ({ disks, snapshots, host_name: host }, actions) => [
     h('span', { title: d.path },
       poolLink(dotted(d.pool_name, d.pool, d.shared && 'shared'), d.pool, d.shared ? undefined : host)),
   ]))),
-  snapshots.length > 0 && h('section', h('h2', 'Snapshots'),
-    plainTable(['Snapshot', 'Disks', 'Made', 'How', 'Actions'], snapshots.map((s) => [
-      short(s.address), s.disks?.replaceAll(',', ', ') ?? 'root', ago(s.at), s.how, actions(s.address),
-    ]))),
+  h('section.snapshots', h('h2', 'Snapshots'), snapshots.length === 0 ? h('p.none', 'It has no snapshot.') :
+    plainTable(['Snapshot', 'Taken', 'Disks', 'Uses', 'Actions'],
+      snapshots.toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at)).map((s) => snapshotRow(s, actions)))),
 ];
 
 /** @param {wire.History} history */
@@ -146,7 +154,7 @@ export function instanceView(name, parameters) {
     return [
       h('div.title', h('h1', nameOf(address)), h('span.meta', address),
         h('span.tag', stateLabel(instance)), h('span.push'), instance.host && events.buttons(detail.value)),
-      events.question(),
+      events.question(detail.value),
       instance.locked && notice('', 'Locked', [instance.locked]),
       instance.note && notice('warn', instance.note),
       instance.outdated && notice('', `Outdated ${instance.outdated.join(', ')}`,

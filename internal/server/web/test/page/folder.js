@@ -52,10 +52,10 @@ async function statusOf(method, url, headers = {}, body = undefined) {
 }
 
 async function takeSnapshot(name) {
-  await ann.press('Snapshot');
+  await ann.press('Take snapshot');
   await ann.page.getByLabel('Name').fill(name);
   await ann.sees(name, '.changes');
-  await ann.press('Snapshot web-0');
+  await ann.press('Take snapshot of web-0');
 }
 
 const steps = {

@@ -154,14 +154,13 @@ step('one-off events ask, and happen', async () => {
   assert.equal((await statusOf('web[0]')).host_name, target);
 
   await ann.visit('#/instance/spare');
-  await ann.press('Snapshot');
+  await ann.press('Take snapshot');
   await page.getByLabel('Name').fill('before_rebuild');
-  await page.getByLabel('All disks').check();
-  await ann.sees('of all disks of');
-  await ann.press('Snapshot spare');
+  await ann.sees('before_rebuild', '.changes');
+  await ann.press('Take snapshot of spare');
   await ann.sees('before_rebuild', '.plain');
   await ann.sees(/snapshot.* done/, '.timeline');
-  await ann.press('Restore snapshot.before_rebuild');
+  await ann.press('Go back to snapshot.before_rebuild');
   await ann.sees('from snapshot.before_rebuild');
   await ann.press('Leave it');
   await ann.press('Rebuild');
@@ -376,8 +375,8 @@ step('the page outlasts its server, and then shows what is wrong', async () => {
   assert.equal(await ann.button('Reboot').count(), 0);
   server.spec += 'mistake {}\n';
   await server.start({ NOVAPLAN_SIM_FAULTS: 'cut kvm-n3; fail kvm-s2 CopyDisk' });
-  await ann.press('Snapshot');
-  await ann.press('Snapshot web-0');
+  await ann.press('Take snapshot');
+  await ann.press('Take snapshot of web-0');
   await ann.sees('failed', '.operation');
   await ann.follow('Fleet');
   for (const text of ['kvm-n3 doesn’t answer', 'can’t be seen', 'The folder is refused', 'Failed: snapshot web-0']) {
