@@ -13,7 +13,7 @@ import (
 // that TestMain puts on the PATH, because they also stop them.
 func TestPage(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	for _, name := range []string{"maintenance", "access", "signon", "stacks", "guests", "lists"} {
+	for _, name := range []string{"maintenance", "access", "signon", "stacks", "guests", "snapshots", "lists"} {
 		t.Run(name, func(t *testing.T) {
 			tier.Of(t, tier.CI) // A resumed run repeats only those that have failed.
 			browsertest.Run(t, "page/"+name+".js")
