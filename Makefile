@@ -131,9 +131,9 @@ fuzz: ## each fuzz test for a minute
 	    echo "$$p $$f"; go test -vet=off -run '^$$' -fuzz "^$$f$$" -fuzztime 60s -fuzzminimizetime 20x $$p || failed+=" $$f"; done; done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }
 
-sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched; REPLICAS=1 takes only seeds with replicas
+sim: ## simulates 30 cluster-hours of faults, or HOURS, with fresh seeds; SEED=n replays one; ORDINARY=1 leaves Go unpatched; REPLICAS=1 and SNAPSHOTS=1 take only seeds with those
 	go test ./internal/test/simulation -count 1 -run '^TestSimulation$$' -v -vet=off -timeout 0 -seed $(or $(SEED),0) -hours $(or $(HOURS),0) \
-	  $(if $(ORDINARY),-ordinary) $(if $(REPLICAS),-replicas) | grep --line-buffered -vE '^(=== | *--- PASS)'; exit $${PIPESTATUS[0]}
+	  $(if $(ORDINARY),-ordinary) $(if $(REPLICAS),-replicas) $(if $(SNAPSHOTS),-snapshots) | grep --line-buffered -vE '^(=== | *--- PASS)'; exit $${PIPESTATUS[0]}
 
 judge: ## judges the history that a failing seed has left, HISTORY=file
 	@go run ./internal/test/simulation/judge/rejudge $(HISTORY)

@@ -24,6 +24,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/internal/connections"
 	"github.com/novaplan/novaplan/reconcile/internal/progress"
 	"github.com/novaplan/novaplan/reconcile/internal/reach"
+	"github.com/novaplan/novaplan/reconcile/merge"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/operation/recovery"
@@ -48,6 +49,7 @@ type Controller struct {
 	fleet        *reach.Fleet
 	site         *site.Manager
 	trash        *trash.Bin
+	merger       *merge.Merger
 	images       *imagecache.Cache
 	markers      *marker.Keeper
 	sweeper      *sweep.Sweeper
@@ -131,7 +133,8 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	}
 	c.sweeper.Salvage = c.env.Firmware.Salvage
 	c.upkeep = &chore.Keeper{Fleet: c.fleet, Firmware: c.env.Firmware}
-	c.trash = &trash.Bin{Fleet: c.fleet, IsRead: c.isDownloading}
+	c.merger = &merge.Merger{Fleet: c.fleet, Env: c.env, Relabel: c.upkeep.SyncLabels}
+	c.trash = &trash.Bin{Fleet: c.fleet, IsRead: c.isDownloading, Merge: c.merger.Run}
 	c.fencer = fencing.New(fencing.Env{
 		Record: rec, Fleet: fleetAdapter{hostsAdapter{c}}, Switches: opts.Switches, Unseal: c.unseal, Log: opts.Log,
 		Blocklist:     opts.Blocklist,

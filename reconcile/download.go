@@ -23,7 +23,7 @@ func (c *Controller) ReadDisk(ctx context.Context, d disk.Readout) error {
 	switch {
 	case d.Backup != nil:
 		return c.readBackup(ctx, d)
-	case d.Snapshot != nil:
+	case !d.NeedsCopy():
 		part, err := d.Snapshot.Part(d.Disk)
 		if err != nil {
 			return err

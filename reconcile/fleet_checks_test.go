@@ -235,6 +235,7 @@ func (f *fleet) checkInvariants() {
 	for _, tr := range st.Trash.All() {
 		for _, d := range tr.Disks {
 			used[f.poolPrefix(tr.PoolOf(d).Shared, tr.Host)+d.Path] = true
+			used[f.poolPrefix(tr.Pool.Shared, tr.Host)+disk.At(tr.Host, tr.Pool, d.Path).Seal(tr.Seal).Path()] = true
 		}
 	}
 	for _, r := range st.Replicas.All() {
@@ -258,6 +259,7 @@ func (f *fleet) checkInvariants() {
 	for _, s := range st.Snapshots.All() {
 		for _, p := range s.AllParts() {
 			used[f.poolPrefix(p.Pool.Shared, s.Host)+p.Disk.Path] = true
+			used[f.poolPrefix(p.Pool.Shared, s.Host)+disk.At(s.Host, p.Pool, p.Disk.Path).Seal(p.Seal).Path()] = true
 		}
 	}
 	for _, file := range f.backupFilesInPools() {

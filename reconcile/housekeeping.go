@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/reconcile/merge"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -72,6 +74,8 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 		{Name: "trash-purge", About: "deletes expired trash", Round: c.trash.PurgeDue,
 			After:  after("trash-identities", "image-use", "labels"),
 			Advice: "see what is left with `novaplan trash list`"},
+		{Name: "snapshot-merges", About: "gives back the room of deleted snapshots", Round: c.mergeSnapshots,
+			After: after("trash-purge"), Advice: pools},
 		{Name: "firmware-prune", About: "drops unused copies of firmware state", Round: c.upkeep.PruneFirmware,
 			After: after("firmware-copies", "trash-purge")},
 		{Name: "image-eviction", About: "deletes unused cached images", Round: c.images.Evict,
@@ -153,6 +157,27 @@ func (c *Controller) sweepHosts(ctx context.Context) error {
 		return task.Halt(fmt.Errorf("%w: epoch %d has worked on %d hosts since", ErrOldCopy, epoch, len(hosts)))
 	}
 	return errors.Join(commit.All(ctx, c.rec, refreshCommands(st, seen)), c.sweeper.Domains(ctx, st, seen))
+}
+
+// mergeSnapshots merges the overlays on the bases that are due in the trash, and deletes the files that this frees.
+func (c *Controller) mergeSnapshots(ctx context.Context) error {
+	errs := []error{c.merger.FinishLayers(ctx)}
+	merged := map[spec.Address]bool{}
+	left := c.merger.Run(ctx, func(t *state.Trash) bool {
+		merged[t.Instance] = merged[t.Instance] || t.Over(c.rec.State().Time)
+		return true
+	})
+	for _, id := range slices.Sorted(maps.Keys(left)) {
+		if errors.Is(left[id], merge.ErrWaits) {
+			c.log.Info("trash is kept", "id", id, "why", left[id])
+		} else {
+			errs = append(errs, left[id])
+		}
+	}
+	if slices.Contains(slices.Collect(maps.Values(merged)), true) {
+		errs = append(errs, c.trash.PurgeDueAmong(ctx, func(t *state.Trash) bool { return merged[t.Instance] }))
+	}
+	return errors.Join(errs...)
 }
 
 // vacate is imagecache.Cache.Vacate. A new leader has to observe first which hosts may use an image or have a copy.

@@ -219,11 +219,11 @@ func (g *movingGuest) forgetLayers() {
 }
 
 // confine gives all hosts an AppArmor that forbids commits.
-func (g *movingGuest) confine() {
-	for i := range g.spec.Hosts {
-		g.spec.Hosts[i].Capabilities = map[string]string{"security_model": string(hypervisor.SecurityAppArmor)}
+func (f *fleet) confine() {
+	for i := range f.spec.Hosts {
+		f.spec.Hosts[i].Capabilities = map[string]string{"security_model": string(hypervisor.SecurityAppArmor)}
 	}
-	g.apply()
+	f.apply()
 }
 
 // TestLiveMoveUnderAppArmor: the destination rewrites its base, or the source if the migration fails. The guest keeps

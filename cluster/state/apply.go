@@ -101,6 +101,8 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.noteReplicas(c.NoteReplicas)
 	case c.NoteLayer != nil:
 		return t.noteLayer(c.NoteLayer)
+	case c.MergeBase != nil:
+		return t.mergeBase(c.MergeBase)
 	case c.NotePoolIdentity != nil:
 		return t.notePoolIdentity(c.NotePoolIdentity)
 	case c.NotePCI != nil:

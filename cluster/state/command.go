@@ -84,6 +84,7 @@ type Command struct {
 	ResumeStacks   *ResumeStacks   `json:"resume_stacks,omitempty"`
 	NoteReplicas   *NoteReplicas   `json:"note_replicas,omitempty"`
 	NoteLayer      *NoteLayer      `json:"note_layer,omitempty"`
+	MergeBase      *MergeBase      `json:"merge_base,omitempty"`
 
 	NotePoolIdentity *NotePoolIdentity `json:"note_pool_identity,omitempty"`
 	RuleOutAutostart *RuleOutAutostart `json:"rule_out_autostart,omitempty"`
@@ -267,6 +268,9 @@ type RecordFound struct {
 	Leftovers []ReplicaLeftovers `json:"leftovers,omitempty"`
 	// Spared leave the trash, because they may have a volume's last writes.
 	Spared []HostedDisk `json:"spared,omitempty"`
+	// Unsealed are recorded snapshots that were deleted since, and Bases the files of such that the record lacks.
+	Unsealed []spec.Address `json:"unsealed,omitempty"`
+	Bases    []HostedDisk   `json:"bases,omitempty"`
 }
 
 // RaiseLevel lets Apply use newer behaviour.

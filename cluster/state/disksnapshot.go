@@ -44,6 +44,8 @@ type DiskSnapshot struct {
 	Message string `json:"message,omitempty"`
 	// Only names the disks of an AllDisks snapshot for which fewer were asked, separated by commas.
 	Only string `json:"only,omitempty"`
+	// Overlaid names, in the same way, the disks whose files are to become bases. Only an operation has it.
+	Overlaid string `json:"overlaid,omitempty"`
 
 	AllDisks bool           `json:"all_disks,omitempty"`
 	Volume   spec.Address   `json:"volume,omitempty"` // the volume that it was taken from, if Instance is empty
@@ -87,13 +89,14 @@ func (s *DiskSnapshot) Image() *spec.Image {
 	return image
 }
 
-// ImageDigest returns what names the snapshot's root disk in caches, or "" if it has none. The file of a part may
-// change while its data doesn't, so the digest of a part is that of the guest and the time.
+// ImageDigest returns what names the snapshot's root disk in caches, or "" if it has none. The digest of a part is that
+// of a name which no other data ever has.
 func (s *DiskSnapshot) ImageDigest() string {
-	if !slices.ContainsFunc(s.Parts, SnapshotPart.isRoot) {
+	at := slices.IndexFunc(s.Parts, SnapshotPart.isRoot)
+	if at < 0 {
 		return s.Digest
 	}
-	return fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, s.UUID, s.At.UnixNano())))
+	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(s.Parts[at].Key())))
 }
 
 // Wanted returns the desired spec with all snapshots added to its images, since instances can be built from them. A
@@ -182,11 +185,7 @@ func (t *transition) discardSnapshotAs(routine Routine, address spec.Address, re
 		t.Objects = t.Objects.Without(string(address)) // It only held the client's attributes.
 	}
 	for _, p := range s.AllParts() {
-		id := InstanceUUID(t.ClusterID, spec.Address(p.Disk.Path), 0) // file names are never reused
-		t.Trash = t.Trash.With(id, &Trash{
-			ID: id, Instance: s.Address, UUID: id, Host: s.Host, Pool: p.Pool, Disks: []Disk{p.Disk},
-			At: t.Time, Expires: t.Time.Add(retention),
-		})
+		t.trashPart(s.Address, s.Host, p, retention)
 	}
 	if s.Temporary {
 		return

@@ -25,10 +25,16 @@ type SnapshotPart struct {
 	// Of is the disk that was taken. FileBytes and Digest are those of the copy, in a pool of files.
 	Of   BackupDisk `json:"of"`
 	Pool Pool       `json:"pool"`
-	Disk Disk       `json:"disk"` // a full copy, or an instant snapshot; see CutSnapshot
+	Disk Disk       `json:"disk"` // a full copy, a base, or an instant snapshot; see CutSnapshot
 	// Image is passed on to the volumes that the part fills. Boot is set if it was a boot volume.
 	Image *VolumeImage `json:"image,omitempty"`
 	Boot  bool         `json:"boot,omitempty"`
+
+	// Seal is the token of the seal beside a base, and Used the bytes that the base takes; see IsBase.
+	Seal string `json:"seal,omitempty"`
+	Used int64  `json:"used,omitempty"`
+	// Overlay is the file in which the disk goes on. Only the command that records the snapshot has it.
+	Overlay string `json:"overlay,omitempty"`
 }
 
 // CutSnapshot splits the path of an instant snapshot into that of the volume that holds it, and its name there. For any
@@ -45,7 +51,7 @@ func (p SnapshotPart) UsedBytes() int64 {
 	if !p.Pool.Traits().Thin {
 		return p.Disk.Bytes
 	}
-	return p.Of.FileBytes
+	return cmp.Or(p.Used, p.Of.FileBytes)
 }
 
 func (p SnapshotPart) isRoot() bool { return p.Of.Name == "root" }

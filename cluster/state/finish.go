@@ -122,6 +122,9 @@ func (t *transition) finish(c *Finish) *Refusal {
 	if op.Action == MoveDisks {
 		t.recordDiskMove(op, found, t.holdOnlyCopies(op, c.Left))
 	}
+	if c.Snapshot != nil {
+		t.recordOverlays(op, c.Snapshot)
+	}
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)
 	if before != nil && found != nil && op.Recovery.LeavesPool() {

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"iter"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -172,7 +171,7 @@ func (st State) FirmwareIn(s *DiskSnapshot) *Firmware {
 	if s.Trash != "" { // The state that a dead host had is unknown, and the guest has gone on with the last saved one.
 		return cmp.Or(st.KeptFirmware(s.UUID, FirmwareReplaced, s.Trash), st.FirmwareOf(s.UUID))
 	}
-	return st.KeptFirmware(s.UUID, FirmwareOfSnapshot, path.Base(s.Parts[0].Disk.Path))
+	return st.KeptFirmware(s.UUID, FirmwareOfSnapshot, s.Parts[0].Key())
 }
 
 // RevertedFirmware returns the copy that goes with the boot disk which a revert brings back, or nil.

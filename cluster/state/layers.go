@@ -7,9 +7,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Layer is a qcow2 overlay that a live migration lays over a disk, so that only its clusters have to be sent. While the
-// guest's domain has it, it holds writes that are nowhere else. The record names it from before its file exists until
-// that is deleted, even if the migration ends in between.
+// Layer is a qcow2 overlay over a disk that is to be merged into it. A live migration lays one so that only its clusters
+// have to be sent. A snapshot's overlay is one until the snapshot is recorded, and again at the end of its merge. While
+// the guest's domain has it, it holds writes that are nowhere else. The record names it from before its file exists
+// until that is deleted, even if the operation ends in between.
 type Layer struct {
 	Base string `json:"base"` // the path of the disk
 	Top  string `json:"top"`  // a path in the pool of the disk

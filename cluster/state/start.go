@@ -60,7 +60,7 @@ func (t *transition) start(c *Start) *Refusal {
 		t.chooseImages(op)
 	}
 	t.setOperation(&next)
-	if op.Action.Redefines() {
+	if op.Action.Redefines() || op.Snapshot != nil && op.Snapshot.Overlaid != "" {
 		t.raiseGeneration(op.Instance)
 	}
 	if op.Brings() {
@@ -164,7 +164,7 @@ func (t *transition) checkDependencies(op *Operation) *Refusal {
 
 // checkSubject checks that an operation's instance and volume are in the state that it expects.
 func (t *transition) checkSubject(op *Operation) *Refusal {
-	if refused := t.checkInstance(op); refused != nil || op.Volume == nil {
+	if refused := t.checkInstance(op); refused != nil || op.Volume == nil || op.CopiesBase() {
 		return refused
 	}
 	return t.checkVolume(op)

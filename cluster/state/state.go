@@ -458,6 +458,10 @@ type Trash struct {
 	// Newer is set if the guest went on with older disks after its host had died, so that the entry may have writes
 	// that exist nowhere else.
 	Newer bool `json:"newer,omitempty"`
+	// Seal is set if the only disk is the base of a snapshot; see SnapshotPart. Merge is set once a host may have
+	// written to it.
+	Seal  string    `json:"seal,omitempty"`
+	Merge *MergeJob `json:"merge,omitempty"`
 }
 
 // Event is one line of the history.

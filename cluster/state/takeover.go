@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -26,6 +27,10 @@ func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 	s.Address, s.Instance, s.Asked, s.At = op.Snapshot.Address, op.Instance, op.Snapshot.Asked, at
 	s.ScheduledFor, s.AllDisks, s.Temporary = op.Snapshot.ScheduledFor, op.Snapshot.AllDisks, op.Snapshot.Temporary
 	s.Only, s.Message = op.Snapshot.Only, op.Snapshot.Message
+	s.Parts = slices.Clone(s.Parts)
+	for n := range s.Parts {
+		s.Parts[n].Overlay = ""
+	}
 	if op.Volume != nil {
 		s.Instance, s.Volume = "", op.Volume.Address
 	}
@@ -123,7 +128,7 @@ func (t *transition) checkFoundFiles(c *RecordFound) *Refusal {
 			return refuse(Invalid, "a restored snapshot needs address, host and file, not %q, %q, %q",
 				s.Address, s.Host, s.Disk.Path)
 		}
-		if old, ok := t.Snapshots.Get(string(s.Address)); ok && old.Disk.Path != s.Disk.Path {
+		if old, ok := t.Snapshots.Get(string(s.Address)); ok && old.Disk.Path != s.Disk.Path && !old.IsSameAs(s) {
 			return refuse(Invalid, "%s is in the record as %s", s.Address, old.Disk.Path)
 		}
 	}
@@ -212,6 +217,7 @@ func (t *transition) recordFoundFiles(c *RecordFound) {
 			t.Lives = t.Lives.With(string(v.Address), v.Incarnation)
 		}
 	}
+	t.recordDeletedSnapshots(c)
 	if c.Found() > 0 {
 		t.addEvent(Event{Kind: "takeover", By: c.By, Request: c.Request, From: c.From,
 			Message: fmt.Sprintf("taken from what is in the pools: snapshots %d, shelved instances %d, volumes %d",

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/diskfile"
@@ -155,11 +156,21 @@ func (d *downloadCommand) resolve(ctx context.Context, source string) (spec.Addr
 		Detail: []string{"Give -backup an ID. The newest are " + phrase.List(choices, 3) + "."}}
 }
 
-// open connects to the controller. Only a disk that may be in use needs one that can change the record.
+// open connects to the controller. Only a disk that has to be copied first needs one that can change the record.
 func (d *downloadCommand) open(ctx context.Context, address spec.Address) (*connect.Session, error) {
 	at := d.flags.Locate(d.c, ".", "download")
 	if kind := address.Kind(); kind == "snapshot" || kind == "backup" {
-		return connect.OpenExisting(ctx, at)
+		session, err := connect.OpenExisting(ctx, at)
+		if err != nil || session.Local == nil {
+			return session, err
+		}
+		s, ok := session.Local.State().Snapshots.Get(string(address.In(d.c.Tenant)))
+		if !ok || !slices.ContainsFunc(s.Parts, state.SnapshotPart.IsBase) {
+			return session, nil
+		}
+		if err := session.Close(); err != nil {
+			return nil, err
+		}
 	}
 	session, err := connect.OpenShared(ctx, at, reconcile.Options{Parallelism: defaultParallelism})
 	if err == nil && session.Local != nil && session.Local.State().OpenOperations() > 0 { // They would resume unasked.

@@ -68,9 +68,9 @@ func newSnapshot(c *cli.Context) *cobra.Command {
 func newSnapshotList(c *cli.Context) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:     "list",
-		Short:   "List snapshots",
-		Long:    "List shows the snapshots: what each was taken of, when and why, where it is stored, how much room it " +
+		Use:   "list",
+		Short: "List snapshots",
+		Long: "List shows the snapshots: what each was taken of, when and why, where it is stored, how much room it " +
 			"takes and how long it is kept.",
 		Example: "  novaplan snapshot list",
 		Args:    cli.MaxArgs(0, "no arguments"),

@@ -54,6 +54,8 @@ const (
 	SkipReadBack = planted == "skip_read_back"
 	// SkipTPM doesn't give a host the saved state of a guest's TPM.
 	SkipTPM = planted == "skip_tpm"
+	// MergeIntoNeededBase merges an overlay into the base of a discarded snapshot, although other files stand on it.
+	MergeIntoNeededBase = planted == "merge_into_needed_base"
 	// SkipZeroing takes a logical volume that an interrupted attempt has left for filled.
 	SkipZeroing = planted == "skip_zeroing"
 	// TrustDeadline assumes that a host that doesn't answer before the deadline holds nothing.

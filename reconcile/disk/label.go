@@ -204,7 +204,7 @@ func listLabels(
 // MayBeLabelled reports whether a file has the name of a snapshot, a volume or a shelved instance's disk. Disks that
 // were moved have such names too.
 func MayBeLabelled(name string) bool {
-	return IsSnapshot(name) || RoleOf(name) == "snapshot" || HolderOf(name) != name ||
+	return IsSnapshot(name) || RoleOf(name) == "snapshot" || HolderOf(name) != name || IsOverlayName(name) ||
 		movedName().MatchString(name) && RoleOf(name) != hypervisor.DiskConfig
 }
 

@@ -32,8 +32,8 @@ func RoleOf(name string) hypervisor.DiskRole {
 	return ""
 }
 
-// auxiliaryName matches labels, the files of backups, and the temporary files of backups, restores and probes.
-var auxiliaryName = lazy.Regexp(`^np-(?:.*\.(?:label|layer)|backup-.*|[0-9a-f-]{36}-(?:scratch|probe)-.*)$`)
+// auxiliaryName matches labels, seals, the files of backups, and the temporary files of backups, restores and probes.
+var auxiliaryName = lazy.Regexp(`^np-(?:.*\.(?:label|layer|seal)|backup-.*|[0-9a-f-]{36}-(?:scratch|probe)-.*)$`)
 
 // IsAuxiliary reports whether name denotes a file of novaplan's other than a disk or image.
 func IsAuxiliary(name string) bool { return auxiliaryName().MatchString(name) }

@@ -49,6 +49,9 @@ func IsIntact(ctx context.Context, host Host, at Ref) (bool, error) {
 // FindLostImage returns the cached image that an overlay stands on, unless that is intact.
 func FindLostImage(ctx context.Context, h hypervisor.Host, overlay Ref) (Ref, error) {
 	v, err := overlay.Get(ctx, h)
+	for n := 0; err == nil && StandsOnBase(v) && n <= state.MaxBases; n++ {
+		v, err = overlay.Backing(v).Get(ctx, h)
+	}
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return Ref{}, nil
 	}

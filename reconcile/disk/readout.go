@@ -24,3 +24,12 @@ type Readout struct {
 	// Progress gets how much of the stored files has been read.
 	Progress func(done, total int64)
 }
+
+// NeedsCopy reports whether the disk is in use, or is the base of a snapshot, which has only a part of its data.
+func (d Readout) NeedsCopy() bool {
+	if d.Snapshot == nil {
+		return d.Backup == nil
+	}
+	p, _ := d.Snapshot.Part(d.Disk)
+	return p.IsBase()
+}

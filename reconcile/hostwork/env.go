@@ -49,6 +49,9 @@ type Env struct {
 	// HostSecret returns the secret from which the hosts' certificates follow. It may be nil; see authority.
 	HostSecret func() ([]byte, error)
 
+	// Merges has the merges that run in the background.
+	Merges Merges
+
 	certifier certifier
 	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 	routes    routeCache

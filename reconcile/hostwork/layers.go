@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A layer has writes that are nowhere else, and can outlast the migration that made it. So the record names it with
+// A layer has writes that are nowhere else, and can outlast the work that made it. So the record names it with
 // its instance, and only mergeLayer gets rid of one that the guest may need.
 
 // ErrStaysOnLayer means that a layer couldn't be merged, and that the guest's domain is known to have it still.
@@ -66,6 +66,9 @@ func (g *Guest) MergeLayersOn(ctx context.Context, host spec.Address, disks []st
 // mergeLayer writes a layer into its disk if the guest has it, deletes it, and has the record forget it.
 func (g *Guest) mergeLayer(ctx context.Context, host spec.Address, d state.Disk, l state.Layer) error {
 	top := disk.At(host, g.Instance.PoolOf(d), d.Path).Sibling(disk.NameOf(l.Top))
+	if err := g.unsealBelow(ctx, top, l); err != nil {
+		return err
+	}
 	merged, err := g.commitLayer(ctx, host, l)
 	if err == nil && !merged {
 		var isSpare bool
@@ -77,6 +80,60 @@ func (g *Guest) mergeLayer(ctx context.Context, host spec.Address, d state.Disk,
 	if err != nil {
 		return err
 	}
+	return g.dropLayer(ctx, top, l, merged)
+}
+
+// unsealBelow takes back what an unfinished snapshot has said about the disk below its overlay.
+func (g *Guest) unsealBelow(ctx context.Context, top disk.Ref, l state.Layer) error {
+	if !disk.IsOverlayName(l.Top) {
+		return nil
+	}
+	h, err := g.StorageHost(ctx, top.Host, top.Pool)
+	if err != nil {
+		return err
+	}
+	return disk.Unseal(ctx, h, top.Sibling(disk.NameOf(l.Base)))
+}
+
+// LeaveFilledLayer takes the guest off a layer for which Layers.FillBase has returned, and then gets rid of it. written
+// is the fingerprint that the layer had then.
+func (g *Guest) LeaveFilledLayer(ctx context.Context, l state.Layer, written string) error {
+	host := g.Instance.Host
+	file := g.Instance.LayerFile(l)
+	top := disk.At(host, file.Pool, l.Top)
+	h, err := g.ClaimedHost(ctx, host)
+	if err != nil {
+		return err
+	}
+	d, err := h.GetDomain(ctx, g.Instance.UUID)
+	if err != nil {
+		return err
+	}
+	now, err := g.Fingerprint(ctx, top)
+	if err != nil {
+		return err
+	}
+	if d.Power == hypervisor.PowerOff && now == written {
+		err = h.RepointDisks(ctx, g.Instance.UUID, []hypervisor.DiskRename{{From: l.Top, To: l.Base}})
+		if err == nil {
+			d, err = h.GetDomain(ctx, g.Instance.UUID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if slices.Contains(d.Disks, l.Top) { // A running guest's job is in step, and only has to pivot.
+		if err := h.CommitLayer(ctx, g.Instance.UUID, HostLayer(l), g.reportMerging); hypervisor.IsUnanswered(err) {
+			return err
+		} else if err != nil {
+			return g.keepLayer(ctx, h, l, err)
+		}
+	}
+	return g.dropLayer(ctx, top, l, true)
+}
+
+// dropLayer deletes a layer that the guest doesn't need, and has the record forget it.
+func (g *Guest) dropLayer(ctx context.Context, top disk.Ref, l state.Layer, merged bool) error {
 	if err := g.deleteLayer(ctx, top); err != nil {
 		if merged && !IsAnyOf(err, ErrFrozen, ErrLost, ErrAhead, ErrForeign) {
 			return fmt.Errorf("%w: %w", ErrMergedFileStays, err)
@@ -84,7 +141,7 @@ func (g *Guest) mergeLayer(ctx context.Context, host spec.Address, d state.Disk,
 		return err
 	}
 	// A late call may have given the guest the layer just before its deletion. From now on, none finds the file.
-	if _, err := g.commitLayer(ctx, host, l); err != nil {
+	if _, err := g.commitLayer(ctx, top.Host, l); err != nil {
 		return fmt.Errorf("%w: a late call may have given the guest the deleted file: %w", ErrFrozen, err)
 	}
 	return g.NoteLayer(ctx, state.NoteLayer{Layer: l, Gone: true})
@@ -212,6 +269,11 @@ func (g *Guest) deleteLayer(ctx context.Context, top disk.Ref) error {
 	h, err := g.StorageHost(ctx, top.Host, top.Pool)
 	if err != nil {
 		return err
+	}
+	if disk.RoleOf(top.Name) == hypervisor.DiskVolume {
+		if err := disk.DropLabels(ctx, h, top.Pool, top.Name); err != nil {
+			return err
+		}
 	}
 	return g.DeleteUnused(ctx, h, top)
 }

@@ -39,6 +39,19 @@ func (g *Guest) FindRoomToMerge(
 	return room, room.CheckSpare(v.Allocated - copied)
 }
 
+// FindRoomToFill returns the room in the pool of a base, with a RoomError if Layers.FillBase can't begin. A base grows
+// by what it lacks of its overlay, which isn't known, so the caller must watch the room.
+func (g *Guest) FindRoomToFill(ctx context.Context, h hypervisor.Host, base disk.Ref, forbidsCommits bool) (Room, error) {
+	if forbidsCommits {
+		return g.FindRoomToMerge(ctx, h, base, 0)
+	}
+	room, err := g.MeasureRoom(ctx, h, base.Host, base.Pool, "the merge of a deleted snapshot")
+	if err != nil {
+		return room, err
+	}
+	return room, room.CheckSpare(0)
+}
+
 // commitWhileRoomLasts is hypervisor.Layers.CommitLayer for the guest's domain d, which has the layer.
 func (g *Guest) commitWhileRoomLasts(
 	ctx context.Context, h hypervisor.Host, host spec.Address, d *hypervisor.Domain, l state.Layer,

@@ -47,6 +47,8 @@ const MarkPrefix = "novaplan-"
 type DiskCopy struct {
 	Path string
 	To   string // the path of an empty qcow2 volume of the same size, without a backing file
+	// Overlays is for SnapshotDisks. It says that To is an empty overlay on the disk, and takes its place as in AddLayers.
+	Overlays bool
 	// Since asks for the blocks that were written since that mark only. If the mark is missing or can't be trusted, the
 	// whole disk is copied.
 	Since string

@@ -25,6 +25,13 @@ type Layers interface {
 	// and no longer stands on it. Base is then written anew. It loses the marks that Top lacks, or all if the domain is
 	// off. After an error, Top is always right, and Base may be anything.
 	CommitLayer(ctx context.Context, uuid string, l Layer, progress func(JobProgress)) error
+	// FillBase writes the clusters of Top into its backing file Base. Top, and all that stands on it, is right at every
+	// moment. uuid is that of the domain that stands on Top, and needn't exist if none does.
+	//
+	// above is the only overlay on Top, which then stands on Base, or "" if there is none. If Top is a disk of an active
+	// domain, Base follows its writes until CommitLayer or EndCopy. Unless HostInfo.CanCommit, such a Top gets the data
+	// of Base instead and no longer stands on it, and any above gets ErrUnsupported.
+	FillBase(ctx context.Context, uuid string, l Layer, above string, progress func(JobProgress)) error
 }
 
 // Layer is the paths of two qcow2 files on one host.

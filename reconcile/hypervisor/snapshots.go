@@ -10,8 +10,9 @@ import (
 // list of volumes has it.
 type Snapshots interface {
 	// SnapshotDisks keeps disks of a domain as they are at one instant. Each To is the path of an instant snapshot of
-	// its disk, or as in BackUpDisks, which this call is otherwise like. With both kinds, a running guest is paused for
-	// a moment. After a failure it may still be paused, and some of the snapshots may exist.
+	// its disk, an overlay, or as in BackUpDisks, which this call is otherwise like. With several kinds, a running guest
+	// is paused for a moment. After a failure it may still be paused, and some of the snapshots may exist. A domain that
+	// is off can get overlays too, unless it has a managed save.
 	SnapshotDisks(ctx context.Context, uuid string, disks []DiskCopy, progress func(JobProgress)) (quiesced bool, err error)
 	// SnapshotVolume takes the instant snapshot with a path, of a volume that no domain has. Domains.EndCopy for the
 	// same uuid ends the call.
@@ -26,4 +27,13 @@ func (d DiskCopy) InstantName() string {
 		return name
 	}
 	return ""
+}
+
+// CountKinds returns how many of the three ways to keep a disk are among some.
+func CountKinds(disks []DiskCopy) int {
+	kinds := map[[2]bool]bool{}
+	for _, d := range disks {
+		kinds[[2]bool{d.Overlays, d.InstantName() != ""}] = true
+	}
+	return len(kinds)
 }

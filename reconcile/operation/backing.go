@@ -27,7 +27,7 @@ func (r *Runner) prepareBacking(ctx context.Context) error {
 		return err
 	}
 	root, err := at.Get(ctx, source)
-	if err != nil || root.BackingPath == "" {
+	if err != nil || root.BackingPath == "" || disk.StandsOnBase(root) {
 		return err
 	}
 	base, err := at.Sibling(disk.NameOf(root.BackingPath)).Get(ctx, source)
@@ -40,6 +40,25 @@ func (r *Runner) prepareBacking(ctx context.Context) error {
 	}
 	r.backing = got
 	return nil
+}
+
+// flattens reports whether a live migration copies the disks together with their backing files. libvirt does that for
+// all disks or for none, and the destination lacks the bases of snapshots and whatever an adopted guest stands on.
+func (r *Runner) flattens(ctx context.Context) (bool, error) {
+	if r.op.OntoReplica || r.inst.Found != nil {
+		return !r.op.OntoReplica, nil
+	}
+	for _, d := range r.inst.BackedUpDisks() {
+		at := r.refOf(r.op.From, d.Disk)
+		// The first file of a disk never stands on a base.
+		if !r.journal().IsCopied(d.Disk) || !disk.TraitsOf(at.Pool).Overlays || !disk.MayStandOnBase(at.Name) {
+			continue
+		}
+		if v, err := r.readFile(ctx, at); err != nil || disk.StandsOnBase(v) {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // ensureSameImage returns an image at the destination with the same content as base, the source's backing file. It
@@ -57,6 +76,11 @@ func (r *Runner) ensureSameImage(ctx context.Context, base hypervisor.Volume) (I
 
 // findSameImage is ensureSameImage without the copy. It returns ErrNotFound if it would take one.
 func (r *Runner) findSameImage(ctx context.Context, dest hypervisor.Host, base hypervisor.Volume) (Image, error) {
+	// After a snapshot from before a rebuild was merged, the disk may stand on an earlier image.
+	if key, _ := disk.KeyOf(base.Name); key != "" && key != r.inst.ImageDigest && key != disk.ShortKey(r.inst.ImageDigest) &&
+		r.inst.RootOrigin != "" {
+		return Image{}, hypervisor.ErrNotFound
+	}
 	if digest := r.inst.ImageDigest; digest != "" {
 		got, err := r.env.Images.Find(ctx, dest, r.pool(), spec.CacheKey(r.inst.Image, digest), base.Format)
 		if !errors.Is(err, hypervisor.ErrNotFound) {

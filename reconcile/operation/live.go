@@ -103,7 +103,11 @@ func lookForDestDefinition(ctx context.Context, r *Runner) error {
 }
 
 func prepareDest(ctx context.Context, r *Runner) error {
-	if err := r.prepareBacking(ctx); err != nil {
+	flattens, err := r.flattens(ctx)
+	if err == nil && !flattens {
+		err = r.prepareBacking(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	return r.createDestFiles(ctx, func(i int, to state.Disk) error {
@@ -223,6 +227,9 @@ func (r *Runner) sendMigration(ctx context.Context, before error) error {
 		return ErrAborted
 	}
 	req, err := r.migrateRequest()
+	if err == nil {
+		req.Flatten, err = r.flattens(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -308,7 +315,6 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 	limits := r.desired.Spec.Migration
 	req := hypervisor.MigrateRequest{
 		Dest: target, Stamp: stamp, NICs: nics, Renames: r.destRenames(),
-		Flatten:        r.inst.Found != nil && !r.op.OntoReplica,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
 		Address: r.route.Address, Via: r.route.Via, Encrypted: r.route.Encrypted,

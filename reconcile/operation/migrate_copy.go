@@ -22,10 +22,10 @@ func (r *Runner) copyToDest(ctx context.Context, i int, to disk.Ref) error {
 	if err != nil {
 		return err
 	}
-	if r.inst.Found == nil || v.BackingPath == "" {
+	if r.inst.Found == nil && !disk.StandsOnBase(v) || v.BackingPath == "" {
 		return r.sendToDest(ctx, i, transfer.Volume(from, v), to)
 	}
-	// The destination lacks the backing files of an adopted guest's disk, so they are merged into a temporary file.
+	// The destination lacks these backing files, so they are merged into a temporary file.
 	token := r.lastAttempt()
 	flat := r.journal().FlatCopy(i, token)
 	if err := r.commitStep(ctx, journal.FileStep(journal.StepFlat, i, token)); err != nil {

@@ -52,6 +52,17 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 	if !ok || r.op.Action == state.Create || mutant.RollBackSnapshot {
 		return nil
 	}
+	if r.op.Action == state.RecreateDomain { // Only its disks come from the plan.
+		if base := r.env.Record.State().BaseAmong(inst.Disks); base != "" {
+			return fmt.Errorf("%w: %s holds a snapshot now; plan again", hostwork.ErrOtherDisks, base)
+		}
+	}
+	if r.op.Kind.FromDead() && inst.Host != in.Host { // The dead host can't merge the layers on shared disks.
+		shared := slices.DeleteFunc(slices.Clone(inst.Disks), func(d state.Disk) bool { return !inst.PoolOf(d).Shared })
+		if err := r.guest().MergeLayersOn(ctx, inst.Host, shared); err != nil {
+			return err
+		}
+	}
 	if layers := in.LayersOn(in.Disks); len(layers) > 0 && !r.op.Kind.FromDead() {
 		return fmt.Errorf("%w: %s is not merged into %s yet; plan again",
 			hostwork.ErrOtherDisks, layers[0].Top, layers[0].Base)

@@ -150,7 +150,8 @@ func (r *Runner) copyFromTrash(ctx context.Context, id string, to disk.Ref, d st
 	switch {
 	case !disk.AreFiles(from.Pool, to.Pool):
 		req.Bytes = d.Bytes
-	case v.BackingPath != "" && r.inst.Found == nil && top == from: // Other backing files than an image are merged.
+	case disk.StandsOnBase(v): // Other backing files than an image are merged.
+	case v.BackingPath != "" && r.inst.Found == nil && top == from:
 		if err := r.provideOldImage(ctx, from.Sibling(disk.NameOf(v.BackingPath))); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -13,7 +14,9 @@ import (
 // hostToCreate returns the host through which to create a file. It fails for one that the journal doesn't know, which
 // no undo would retire. Package transfer keeps track of its temporary files.
 func (r *Runner) hostToCreate(ctx context.Context, at disk.Ref) (hypervisor.Host, error) {
-	if !r.journal().IsDisk(at) && !isLayer(at.Name) {
+	isRecorded := func(l state.Layer) bool { return l.Top == at.Path() }
+	if !r.journal().IsDisk(at) && !isLayer(at.Name) &&
+		!(disk.IsOverlayName(at.Name) && slices.ContainsFunc(r.guest().RecordedLayers(r.inst.Disks), isRecorded)) {
 		if _, made := r.journal().EntryOf(at); !made {
 			return nil, fmt.Errorf("%w: the journal of %s has no entry for %s", ErrInvalid, r.op.ID, at.Path())
 		}

@@ -24,7 +24,11 @@ func (r *Runner) restoreDisk(
 	req := transfer.Request{To: at, Format: disk.TraitsOf(at.Pool).Format, Bytes: one.To.Bytes, Create: r.createLike}
 	if s := r.op.Backup.Snapshot; s != nil {
 		p, _ := s.Part(one.From.Name)
-		err = r.copySnapshotPart(ctx, s, p, req)
+		if p.Returns(s, state.OwnerOfFile(at.Name), at.Host, at.RecordedPool()) && (r.inst == nil || r.inst.Found == nil) {
+			err = r.overlayBase(ctx, s, p, at, req.Bytes)
+		} else {
+			err = r.copySnapshotPart(ctx, s, p, req)
+		}
 	} else {
 		req.From, err = r.backupSource(ctx, chain, one.From, at)
 		if err == nil {
@@ -67,6 +71,15 @@ func (r *Runner) copySnapshotPart(
 ) error {
 	if s.Trash != "" {
 		return r.copyTrashedPart(ctx, s, p, req)
+	}
+	if p.IsBase() {
+		at, v, err := r.readBase(ctx, s, p, req.To)
+		if err != nil {
+			return err
+		}
+		req.From = sourceOf(at, v, p.Disk)
+		req.From.ReadOnly = true
+		return r.transfers().Run(ctx, req)
 	}
 	req.From = snapshotSource(s, p)
 	switch err := r.transfers().Run(ctx, req); {

@@ -64,6 +64,9 @@ func (r *Runner) Run(ctx context.Context) (outcome Outcome) {
 	if r.op.IsReleased() {
 		return r.resumeReleased(ctx, seq)
 	}
+	if !seq.SkipsChecks {
+		r.access().TakeFromMerges(ctx, &r.op, !r.journal().HasSteps())
+	}
 	if r.inst != nil && !seq.SkipsChecks {
 		r.env.Rounds.TakeGuest(ctx, *r.guest(), &r.op)
 	}

@@ -21,9 +21,11 @@ func snapshotDisksSteps() []Step {
 	return []Step{
 		stampRequestStep(),
 		{Name: "take", Does: "After an interruption, resume and thaw the guest, and delete what was begun. Check the " +
-			"room. At one instant, take snapshots in the pools that can, and begin full copies in the others.",
+			"room. At one instant, lay overlays or take snapshots in the pools that can, and begin full copies in the others.",
 			Is: arePartsTaken, Do: takeParts, Undo: deleteParts},
-		{Name: "verify", Does: "Verify the sizes of the copies, and record the checksums of files.", Do: verifyParts},
+		{Name: "verify", Does: "Verify the sizes of the copies, record the checksums of files, and seal the bases.",
+			Do: verifyParts},
+		overlaysStep(),
 		{Name: "label", Does: "Write the label that identifies the snapshot if the record is lost.", Do: labelSnapshot},
 		surveySnapshotsStep(),
 	}
@@ -41,7 +43,11 @@ func takeParts(ctx context.Context, r *Runner) error {
 	}
 	parts, err := r.beginParts(ctx)
 	if err == nil && !r.op.Snapshot.IsForDownload() {
-		err = r.firmware().SaveForSnapshot(ctx, disk.NameOf(parts[0].To.Path()))
+		first := state.SnapshotPart{Disk: parts[0].Snapshot()}
+		if parts[0].IsBase() {
+			first.Seal = r.lastAttempt()
+		}
+		err = r.firmware().SaveForSnapshot(ctx, first.Key())
 	}
 	if err != nil {
 		return err
@@ -51,6 +57,11 @@ func takeParts(ctx context.Context, r *Runner) error {
 	case err != nil:
 	case r.op.Instance != "":
 		err = r.takeFromDomain(ctx, h, parts)
+	case p.IsBase(): // Its overlay is all that a volume without a guest needs.
+	case r.op.CopiesBase():
+		s := r.op.SourceSnapshot()
+		base, _ := s.Part(r.op.Backup.Disk)
+		err = r.copySnapshotPart(ctx, s, base, transfer.Request{To: p.To, Format: p.Snapshot().Format})
 	case p.IsInstant():
 		err = h.SnapshotVolume(ctx, r.inst.UUID, p.To.Path())
 	default:
@@ -84,7 +95,14 @@ func (r *Runner) fillPart(ctx context.Context, p journal.Part, from disk.Ref, fo
 func (r *Runner) beginParts(ctx context.Context) ([]journal.Part, error) {
 	var sizes []int64
 	needs := map[hypervisor.Pool][]state.Disk{}
-	for _, p := range r.journal().Parts("") {
+	overlays, err := r.mayOverlay(ctx)
+	if err == nil && overlays && r.op.Instance == "" {
+		err = checkVolumeUnused(ctx, r)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range r.journal().PartsWith("", overlays) {
 		bytes, err := r.measureDisk(ctx, p.Disk)
 		if err != nil {
 			return nil, fmt.Errorf("disk %s: %w", p.Name, err)
@@ -107,9 +125,15 @@ func (r *Runner) beginParts(ctx context.Context) ([]journal.Part, error) {
 		return nil, err
 	}
 	text, _ := json.Marshal(sizes) // Numbers always encode.
-	err := r.commitStep(ctx, journal.StepSizes+r.lastAttempt()+" "+string(text))
+	err = r.commitStep(ctx, journal.StepSizes+r.lastAttempt()+" "+string(text))
+	if err == nil && overlays {
+		err = r.commitStep(ctx, journal.StepOverlaid+r.lastAttempt())
+	}
 	parts := r.journal().Parts(r.lastAttempt())
 	for _, p := range parts {
+		if err == nil && p.IsBase() {
+			err = r.createPartOverlay(ctx, p)
+		}
 		for _, at := range p.Volumes() {
 			if err == nil {
 				err = r.createEmpty(ctx, at, disk.TraitsOf(at.Pool).Format, p.Bytes)
@@ -122,15 +146,13 @@ func (r *Runner) beginParts(ctx context.Context) ([]journal.Part, error) {
 // takeFromDomain has the guest's QEMU take the parts, and commits how consistent they are.
 func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []journal.Part) error {
 	var copies []hypervisor.DiskCopy
-	instant, token := 0, r.lastAttempt()
+	token := r.lastAttempt()
 	for _, p := range parts {
-		copies = append(copies, hypervisor.DiskCopy{Path: p.Path, To: cmp.Or(p.Scratch, p.To).Path()})
-		if p.IsInstant() {
-			instant++
-		}
+		to := cmp.Or(p.Overlay, p.Scratch, p.To)
+		copies = append(copies, hypervisor.DiskCopy{Path: p.Path, To: to.Path(), Overlays: p.IsBase()})
 	}
 	power, err := r.power(ctx, r.inst.Host)
-	if err == nil && power == hypervisor.PowerRunning && instant > 0 && instant < len(parts) {
+	if err == nil && power == hypervisor.PowerRunning && hypervisor.CountKinds(copies) > 1 {
 		err = r.commitStep(ctx, journal.StepPausing+token)
 	}
 	if err != nil {
@@ -138,10 +160,13 @@ func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []
 	}
 	var quiesced bool
 	progress := func(now hypervisor.JobProgress) { r.reporter().ReportBytes("copying its disks", now) }
-	if len(parts) == 1 && instant == 0 && !disk.AreFiles(parts[0].To.Pool) {
+	if len(parts) == 1 && !parts[0].IsInstant() && !disk.AreFiles(parts[0].To.Pool) {
 		quiesced, err = h.CopyDisk(ctx, r.inst.UUID, copies[0].Path, copies[0].To, 0, progress)
 	} else {
 		quiesced, err = h.SnapshotDisks(ctx, r.inst.UUID, copies, progress)
+	}
+	if err == nil {
+		err = r.noteOverlaysNeeded(ctx)
 	}
 	switch {
 	case err != nil || power == hypervisor.PowerOff:
@@ -152,7 +177,8 @@ func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []
 	return r.commitStep(ctx, stepUnquiesced+" "+token)
 }
 
-// deleteParts resumes a guest that the latest attempt may have left paused, and retires the files of all attempts.
+// deleteParts resumes a guest that the latest attempt may have left paused, retires the files of all attempts, and merges
+// their overlays.
 func deleteParts(ctx context.Context, r *Runner) error {
 	if len(r.journal().Attempts()) == 0 {
 		return nil
@@ -166,7 +192,10 @@ func deleteParts(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	return retireFiles(ctx, r)
+	if err := retireFiles(ctx, r); err != nil {
+		return err
+	}
+	return r.mergeOverlays(ctx)
 }
 
 func verifyParts(ctx context.Context, r *Runner) error {
@@ -185,7 +214,11 @@ func verifyParts(ctx context.Context, r *Runner) error {
 		if recorded := r.inst.Disks[p.Index].Bytes; recorded > 0 { // It must fit the disk again, though LVM rounds up.
 			taken.Of.Bytes = min(p.Bytes, recorded)
 		}
-		if !p.IsInstant() && !r.op.Snapshot.Temporary {
+		if p.IsBase() {
+			if err := r.sealBase(ctx, p, &taken); err != nil {
+				return fmt.Errorf("%s: %w", p.Name, err)
+			}
+		} else if !p.IsInstant() && !r.op.Snapshot.Temporary {
 			read, err := r.verifyCopy(ctx, p.To, taken.Disk, transfer.Pieces)
 			if err != nil {
 				return fmt.Errorf("%s: %w", p.Name, err)

@@ -55,6 +55,7 @@ type roundSlot struct {
 	isQuiet      bool            // no round has left a block job, a freeze or a copier
 	gaveWay      bool            // a scheduled backup has ended a reading, and none was completed since
 	isExcluded   bool            // see Rounds.Exclude
+	suspensions  int             // see Rounds.Suspend
 
 	// These belong to the round that runs: job, or that of an operation with OntoReplica.
 	unused    string              // the token of Replica.Next, if none of its names was used
@@ -173,6 +174,27 @@ func (t *Rounds) Exclude(instance spec.Address) (release func()) {
 	return func() { t.update(in.UUID, func(s *roundSlot) { s.isExcluded = false }) }
 }
 
+// Suspend waits until no round reads a guest, and admits none until release is called.
+func (t *Rounds) Suspend(ctx context.Context, in *state.Instance) (release func(), err error) {
+	if t.env.Record.State().ReplicaOf(in) == nil {
+		return func() {}, nil
+	}
+	var slot *roundSlot
+	var reading *roundWork
+	t.update(in.UUID, func(s *roundSlot) { slot, reading, s.suspensions = s, s.reading, s.suspensions+1 })
+	release = func() { t.update(in.UUID, func(*roundSlot) { slot.suspensions-- }) }
+	if reading == nil {
+		return release, nil
+	}
+	select {
+	case <-reading.ended:
+		return release, nil
+	case <-ctx.Done():
+		release()
+		return nil, context.Cause(ctx)
+	}
+}
+
 // holdGuest runs work that needs the guest's domain or its disks. An operation on the guest interrupts it.
 func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error) error {
 	if rd.scheduler == nil { // The round is a part of an operation.
@@ -184,7 +206,7 @@ func (rd *round) holdGuest(ctx context.Context, work func(context.Context) error
 	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) {
 		st := rd.Record.State()
 		now, ok := st.Instances.Get(string(rd.Instance.Address))
-		isFree = ok && !s.isExcluded && st.Busy(now.Address) == nil && whyGuestRests(st, now) == "" &&
+		isFree = ok && !s.isExcluded && s.suspensions == 0 && st.Busy(now.Address) == nil && whyGuestRests(st, now) == "" &&
 			now.Host == rd.Instance.Host && slices.Equal(now.Disks, rd.Instance.Disks)
 		if isFree {
 			s.reading = reading

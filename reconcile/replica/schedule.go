@@ -184,6 +184,9 @@ func (s *scheduler) consider(
 		return due
 	}
 	slot.status.Waits, slot.status.AwaitsHost = cmp.Or(whyGuestRests(st, in), s.whyUnusable(st, in.Host)), false
+	if slot.suspensions > 0 {
+		slot.status.Waits = "a deleted snapshot of the guest is being merged"
+	}
 	if slot.status.Waits != "" {
 		return now.Add(roundRecheck)
 	}

@@ -68,11 +68,12 @@ func (h *Handler) download(ctx context.Context, req *in[wire.DownloadRequest]) (
 		defer cancel()
 		_, w := humago.Unwrap(hc)
 		s, finish := beginPieces(ctx, w, cancel)
-		if d.Backup == nil && d.Snapshot == nil { // The disk is in use.
-			d.Take = func(ctx context.Context, name string) (err error) {
-				about.At, err = h.takeCopy(ctx, s, req.Body.By, plan.Ask{
+		if d.NeedsCopy() {
+			d.Take = func(ctx context.Context, name string) error {
+				at, err := h.takeCopy(ctx, s, req.Body.By, plan.Ask{
 					Action: plan.AskSnapshot, Instance: d.Of, Name: name, Disk: d.Disk, Download: true,
 				})
+				about.At = cmp.Or(about.At, at) // A snapshot has its time.
 				return err
 			}
 		}

@@ -168,7 +168,9 @@ func (r *recorder) addGuestTerms(c *judge.Consent, st state.State, op *state.Ope
 	}
 	switch {
 	case op.Kind == state.OfDisks:
-		isInstant := func(d state.NamedDisk) bool { return in.PoolOf(d.Disk).Traits().InstantSnapshots }
+		isInstant := func(d state.NamedDisk) bool {
+			return in.PoolOf(d.Disk).Traits().InstantSnapshots || op.Snapshot.Overlays(d.Name)
+		}
 		c.Pauses = slices.ContainsFunc(in.BackedUpDisks(), isInstant)
 	case op.Action == state.Forget:
 		c.GivesBack = true

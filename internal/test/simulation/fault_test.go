@@ -23,7 +23,7 @@ var storageMethods = []string{
 	"CopyDisk", "BackUpDisks", "CopyVolume", "MirrorDisk", "PivotDisk", "RepointDisks", "EndCopy", "AttachDisk",
 	"DetachDisk", "ResizeVolume", "ResizeDisk", "ListVolumes", "InspectDomain", "BackingFiles", "AttachNIC", "DetachNIC",
 	"ChecksumFile", "CopyVolume",
-	"Thaw", "SnapshotDisks", "SnapshotVolume", "DeleteSnapshot",
+	"Thaw", "SnapshotDisks", "SnapshotVolume", "DeleteSnapshot", "FillBase",
 }
 
 // injectFaults injects up to two call faults and at most one other fault.

@@ -14,8 +14,10 @@ type features struct {
 	memberCount  int
 	editPercent  int // of the steps, which begin by editing the workload
 	chorePercent int // of the steps; without any chores, the workload has no storage
-	fullEvery    int // with 0, chains of backups are open
-	priorities   int // turns the priorities of the blocks
+	// snapshotPercent is that of the steps which take, restore or delete a snapshot of one of a few guests.
+	snapshotPercent int
+	fullEvery       int // with 0, chains of backups are open
+	priorities      int // turns the priorities of the blocks
 
 	hasTenants, isWatched, repairsAll bool
 	hasFencing, hasLeases             bool
@@ -40,12 +42,13 @@ func drawFeatures(seed uint64) features {
 		return drawFeature(seed, name, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9) < tenths
 	}
 	f := features{
-		layout:       layouts[seed%uint64(len(layouts))], // So a few seeds in a row have them all.
-		memberCount:  drawFeature(seed, "members", 3, 3, 3, 3, 5),
-		editPercent:  drawFeature(seed, "edits", 30, 12, 4),
-		chorePercent: drawFeature(seed, "chores", 0, 25, 50, 75),
-		fullEvery:    drawFeature(seed, "full_every", 3, 0, 0),
-		priorities:   drawFeature(seed, "priorities", 0, 1, 2),
+		layout:          layouts[seed%uint64(len(layouts))], // So a few seeds in a row have them all.
+		memberCount:     drawFeature(seed, "members", 3, 3, 3, 3, 5),
+		editPercent:     drawFeature(seed, "edits", 30, 12, 4),
+		chorePercent:    drawFeature(seed, "chores", 0, 25, 50, 75),
+		snapshotPercent: drawFeature(seed, "snapshots", 0, 0, 25, 70),
+		fullEvery:       drawFeature(seed, "full_every", 3, 0, 0),
+		priorities:      drawFeature(seed, "priorities", 0, 1, 2),
 
 		hasTenants: has("tenants", 5), isWatched: has("watcher", 5), repairsAll: has("auto_apply", 5),
 		hasFencing: has("fencing", 9), hasLeases: has("leases", 3),

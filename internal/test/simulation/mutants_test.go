@@ -68,6 +68,7 @@ var symptoms = map[string]symptom{
 	"ignore_higher":           {finding: `^I1: the record is behind`},
 	"ignore_return":           {finding: `is still fenced`},
 	"lose_event":              {finding: `nobody started it`},
+	"merge_into_needed_base":  {`^I2, (true copies: the snapshot|custody)`, func(f features) bool { return f.snapshotPercent > 0 }},
 	"place_before_revoke":     {finding: strayGuest},
 	"reboot_after_move":       {finding: surprise},
 	"reboot_for_backup":       {surprise, hasChores},

@@ -240,10 +240,18 @@ func (r *recorder) listCopies(st state.State) map[string]judge.Copy {
 	}
 	for _, s := range st.Snapshots.All() {
 		name := "the snapshot in " + s.AllParts()[0].Disk.Path
-		if r.snapshots[name].Name == "" {
-			r.snapshots[name] = r.describeSnapshot(st, s, name, now)
+		if s.AllParts()[0].IsBase() { // A merge gives it another file.
+			name = "the snapshot with the seal " + s.Parts[0].Seal
 		}
-		add(r.snapshots[name])
+		c, first := r.describeSnapshot(st, s, name, now), r.snapshots[name]
+		if first.Name != "" { // It stays that of one instant, and of the same disks.
+			c.From, c.Until = first.From, first.Until
+			for n := range c.Disks {
+				c.Disks[n].ID = first.Disks[n].ID
+			}
+		}
+		r.snapshots[name] = c
+		add(c)
 	}
 	for _, b := range st.Backups.All() {
 		add(r.readBackup(st, b).Copy)

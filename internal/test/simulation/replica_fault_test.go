@@ -188,3 +188,9 @@ func (h gatedHost) CommitLayer(
 		return h.Host.CommitLayer(ctx, uuid, l, progress)
 	})
 }
+
+func (h gatedHost) FillBase(
+	ctx context.Context, uuid string, l hypervisor.Layer, above string, progress func(hypervisor.JobProgress),
+) error {
+	return h.do(ctx, "FillBase", func(ctx context.Context) error { return h.Host.FillBase(ctx, uuid, l, above, progress) })
+}

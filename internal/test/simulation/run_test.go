@@ -13,10 +13,11 @@ import (
 )
 
 var (
-	firstSeed  = flag.Uint64("seed", 0, "the first seed; 0: the test chooses")
-	hours      = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: the test chooses")
-	ordinary   = flag.Bool("ordinary", false, "run all seeds of TestSimulation on ordinary Go")
-	replicated = flag.Bool("replicas", false, "let TestSimulation skip the seeds without replicas")
+	firstSeed   = flag.Uint64("seed", 0, "the first seed; 0: the test chooses")
+	hours       = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: the test chooses")
+	ordinary    = flag.Bool("ordinary", false, "run all seeds of TestSimulation on ordinary Go")
+	replicated  = flag.Bool("replicas", false, "let TestSimulation skip the seeds without replicas")
+	snapshotted = flag.Bool("snapshots", false, "let TestSimulation skip the seeds with few snapshots")
 )
 
 func TestFixedHours(t *testing.T) {
@@ -46,8 +47,8 @@ func TestSimulation(t *testing.T) {
 	if len(trials) == 0 {
 		t.Fatal("-hours must be positive")
 	}
-	for i, seed := 0, trials[0].Seed; i < len(trials) && *replicated; seed++ {
-		if drawFeatures(seed).hasReplicas {
+	for i, seed := 0, trials[0].Seed; i < len(trials) && (*replicated || *snapshotted); seed++ {
+		if f := drawFeatures(seed); (f.hasReplicas || !*replicated) && (f.snapshotPercent > 0 || !*snapshotted) {
 			trials[i].Seed, i = seed, i+1
 		}
 	}

@@ -241,6 +241,9 @@ func (s *simulation) step() {
 	if s.reseed(forChores); s.random.IntN(100) < s.chorePercent && s.newestRecord().Desired != nil {
 		s.doChore()
 	}
+	if s.reseed(forSnapshots); s.random.IntN(100) < s.snapshotPercent {
+		s.churnSnapshots()
+	}
 	if s.reseed(forFaults); !s.calm && !s.sparesReplicas() {
 		s.injectFaults()
 		s.reseed(forFencing)
@@ -278,6 +281,7 @@ const (
 	forPools
 	forReplicas
 	forFeatures
+	forSnapshots
 )
 
 // reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,

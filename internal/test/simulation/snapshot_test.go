@@ -6,7 +6,34 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
+
+// churnSnapshots takes, restores or deletes a snapshot. It prefers the guests that have some, so that chains grow and
+// branch.
+func (s *simulation) churnSnapshots() {
+	st := s.newestRecord()
+	one := pickFrom(s, st.Snapshots.All(), func(one *state.DiskSnapshot) bool { return one.Asked && len(one.Parts) > 0 })
+	switch n := s.random.IntN(20); {
+	case st.Desired == nil:
+	case one == nil || n < 2:
+		s.askOfAny(plan.Ask{Action: plan.AskSnapshot, AllDisks: true}, nil)
+	case n < 7:
+		s.ask(plan.Ask{Action: plan.AskSnapshot, Instance: one.Of(), AllDisks: one.AllDisks})
+	case n < 10:
+		s.ask(plan.Ask{Action: plan.AskRestore, Instance: one.Of(), Snapshot: one.Address.Short()})
+	case n < 11:
+		s.ask(plan.Ask{Action: plan.AskSnapshot, Instance: one.Address, Name: fmt.Sprint("download-", s.counts.Steps),
+			Download: true, Disk: pick(s, one.Parts).Of.Name})
+	case n < 12:
+		s.inject(sim.Fault{Kind: sim.Break, Method: "FillBase", Times: 1})
+	case n < 17:
+		s.ask(plan.Ask{Action: plan.AskDiscard, Instance: one.Address})
+		fallthrough
+	default:
+		s.purgeAmong(s.newestRecord().TrashedBases())
+	}
+}
 
 func (s *simulation) snapshotGuestWithVolumes() {
 	s.askOfAny(plan.Ask{Action: plan.AskSnapshot, AllDisks: true},

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -18,14 +19,16 @@ func (s *simulation) rebuildOrRevert() {
 }
 
 // purge requests immediate deletion of a random trash entry.
-func (s *simulation) purge() {
+func (s *simulation) purge() { s.purgeAmong(s.newestRecord().Trash.All()) }
+
+func (s *simulation) purgeAmong(entries iter.Seq2[string, *state.Trash]) {
 	m, c := s.pickController()
 	if c == nil {
 		return
 	}
 	var all []*state.Trash
 	st := s.newestRecord()
-	for _, trash := range st.Trash.All() {
+	for _, trash := range entries {
 		all = append(all, trash)
 	}
 	if len(all) == 0 {

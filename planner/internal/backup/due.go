@@ -233,7 +233,7 @@ func planCopy(given *input.Given, out *draft.Draft, b *dueCopy, address spec.Add
 		op.Instance, op.Volume = "", b.volume
 	}
 	if op.Snapshot != nil {
-		details = snapshot.Describe(given, out, &op)
+		details = snapshot.Choose(given, out, &op)
 	}
 	out.Add(&draft.Job{
 		Op: op, From: -1, To: -1, Occupant: given.Occupant(b.have),

@@ -45,12 +45,15 @@ func (m meter) cargoOf(op *state.Operation) (c cargo) {
 		return m.backupCargo(op)
 	case op.Backup != nil && op.Action != state.TendBackups && len(op.Backup.IDs) == 1:
 		return m.restoreCargo(op.Backup)
+	case op.SourceSnapshot() != nil:
+		c.addDisk(m.snapshotBytes(op))
 	case op.Backup != nil && op.Kind != state.DiscardBackups:
 		c.addDisk(m.storedBytes(op.Backup))
 	case op.Action == state.MoveDisks && op.Volume != nil:
 		c.addDisk(m.held(op.Volume.Host, op.Volume.Pool, op.Volume.Path, op.Volume.Bytes))
 	case op.Snapshot != nil && op.Snapshot.Volume != "":
-		if v, ok := m.st.Volumes.Get(string(op.Snapshot.Volume)); ok && !v.Pool.Traits().InstantSnapshots {
+		if v, ok := m.st.Volumes.Get(string(op.Snapshot.Volume)); ok && !v.Pool.Traits().InstantSnapshots &&
+			op.Snapshot.Overlaid == "" {
 			c.addDisk(m.held(v.Host, v.Pool, v.Path, v.Bytes))
 		}
 	case op.Action != state.Create:
@@ -140,7 +143,9 @@ func copies(op *state.Operation, in *state.Instance, i int) bool {
 	case !op.IsSnapshot():
 		return op.IsBackup()
 	case op.Kind == state.OfDisks:
-		return !in.PoolOf(d).Traits().InstantSnapshots
+		return slices.ContainsFunc(in.BackedUpDisks(), func(named state.NamedDisk) bool {
+			return named.Index == i && op.Snapshot.Takes(named.Name) && !op.Snapshot.Overlays(named.Name)
+		}) && !in.PoolOf(d).Traits().InstantSnapshots
 	default:
 		return d.Boots()
 	}
@@ -158,14 +163,19 @@ func (m meter) held(host spec.Address, pool state.Pool, path string, size int64)
 	return size
 }
 
-// storedBytes returns the bytes that the restore of a snapshot or a verification reads.
-func (m meter) storedBytes(job *state.BackupJob) (bytes int64) {
-	if job.Snapshot != nil {
-		for _, part := range job.Snapshot.AllParts() {
-			bytes += cmp.Or(part.Of.FileBytes, m.held(job.Snapshot.Host, part.Pool, part.Of.Path, part.Of.Bytes))
+// snapshotBytes returns the bytes that an operation copies from a snapshot.
+func (m meter) snapshotBytes(op *state.Operation) (bytes int64) {
+	s := op.SourceSnapshot()
+	for _, part := range s.AllParts() {
+		if !m.st.GoesBackTo(op, part) {
+			bytes += cmp.Or(part.Of.FileBytes, m.held(s.Host, part.Pool, part.Of.Path, part.Of.Bytes))
 		}
-		return bytes
 	}
+	return bytes
+}
+
+// storedBytes returns the bytes that a restore or a verification of backups reads.
+func (m meter) storedBytes(job *state.BackupJob) (bytes int64) {
 	counted := map[string]bool{}
 	for _, id := range job.IDs {
 		for b, ok := m.st.Backups.Get(id); ok && !counted[b.ID]; b, ok = m.st.Backups.Get(b.Parent) {

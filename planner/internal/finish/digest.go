@@ -162,6 +162,7 @@ func (w *hasher) operation(op *state.Operation) {
 	if op.Snapshot != nil {
 		w.text(string(op.Snapshot.Address))
 		w.flag("only "+op.Snapshot.Only, op.Snapshot.Only != "")
+		w.flag("overlaid "+op.Snapshot.Overlaid, op.Snapshot.Overlaid != "")
 	}
 	if op.Backup != nil {
 		w.backupJob(op.Backup, op.Kind)

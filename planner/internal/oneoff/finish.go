@@ -38,6 +38,7 @@ func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	}
 	for i := range given.Options.Asks {
 		switch ask := &given.Options.Asks[i]; {
+		case ask.Instance.Kind() == "snapshot" && ask.Download:
 		case ask.Action == plan.AskDiscard, ask.Action == plan.AskVerifyBackup, ask.Action == plan.AskDiscardBackup,
 			ask.Action == plan.AskScanBackups:
 		case ask.Action == plan.AskUndelete && ask.Instance.Kind() == "volume":

@@ -32,6 +32,9 @@ func isAboutVolume(ask *plan.Ask) bool {
 func AnswerForVolumes(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 	for i := range given.Options.Asks {
 		ask := &given.Options.Asks[i]
+		if ask.Download && ask.Instance.Kind() == "snapshot" {
+			snapshot.CopyForDownload(given, out, ask)
+		}
 		if !isAboutVolume(ask) {
 			continue
 		}

@@ -335,6 +335,12 @@ func (r *restorer) describe() []string {
 		if len(r.inst.Have.BackedUpDisks()) > len(r.replaced) {
 			text += "; its other disks stay as they are"
 		}
+		op := &state.Operation{Instance: r.inst.Address(), Backup: &r.job}
+		if !slices.ContainsFunc(r.chosenParts(r.job.Snapshot), func(p state.SnapshotPart) bool {
+			return !r.given.State.GoesBackTo(op, p)
+		}) && !r.inst.IsLostWithHost() {
+			text += "; nothing is copied"
+		}
 		return append([]string{text}, r.describeSystem()...)
 	}
 	text += " in " + b.StoreNear(r.job.Store).String()

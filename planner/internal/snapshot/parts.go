@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
@@ -48,21 +49,22 @@ func plannedParts(given *input.Given, out *draft.Draft, op *state.Operation) (pa
 	return parts
 }
 
-// Describe says which disks an operation takes instantly, and which it copies.
-func Describe(given *input.Given, out *draft.Draft, op *state.Operation) (details []string) {
+// Choose decides which disks an operation takes instantly and which it copies, and says so.
+func Choose(given *input.Given, out *draft.Draft, op *state.Operation) (details []string) {
 	if in, ok := given.State.Instances.Get(string(op.Instance)); ok && op.Kind != state.OfDisks {
 		return []string{fmt.Sprintf("a full copy of its root disk, at most %s", phrase.RoughBytes(in.Size.DiskMiB<<20))}
 	}
+	whyCopied := chooseOverlays(given, op)
 	var instant, copied []string
 	var bytes int64
 	for _, p := range plannedParts(given, out, op) {
-		if p.Pool.Traits().InstantSnapshots {
+		if p.Pool.Traits().InstantSnapshots || op.Snapshot.Overlays(p.Of.Name) {
 			instant = append(instant, p.Of.Name)
 		} else {
 			copied, bytes = append(copied, p.Of.Name), bytes+p.Of.Bytes
 		}
 	}
-	if len(instant) == 1 && len(copied) == 0 {
+	if len(instant) > 0 && len(copied) == 0 {
 		details = append(details, "taken instantly")
 	} else if len(instant) > 0 {
 		details = append(details, "instant for "+phrase.List(instant, 8))
@@ -71,7 +73,10 @@ func Describe(given *input.Given, out *draft.Draft, op *state.Operation) (detail
 		details = append(details,
 			fmt.Sprintf("a full copy of %s, at most %s", phrase.List(copied, 8), phrase.RoughBytes(bytes)))
 	}
-	if len(details) == 2 {
+	if len(copied) > 0 && whyCopied != "" {
+		details[len(details)-1] += ", because " + whyCopied
+	}
+	if len(details) == 2 || op.Snapshot.Overlaid != "" && len(instant) > 1+strings.Count(op.Snapshot.Overlaid, ",") {
 		details = append(details, "a running guest is paused for a moment")
 	}
 	return details

@@ -167,7 +167,7 @@ func planSnapshot(
 		warnBorrowed(out, in, s)
 	}
 	if s.AllDisks || in != nil {
-		change.Details = append(change.Details, Describe(given, out, &j.Op)...)
+		change.Details = append(change.Details, Choose(given, out, &j.Op)...)
 	}
 	for _, before := range out.JobsOf(instance) {
 		if before.Approved { // That job may leave the instance on another host.

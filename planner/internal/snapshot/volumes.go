@@ -114,7 +114,7 @@ func (c *volumeCopier) take(s *state.DiskSnapshot, reason state.Reason) error {
 	}
 	c.out.Add(j, &plan.Change{
 		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshotOrBackup, From: host, Reason: reason,
-		Details: append([]string{of}, Describe(c.given, c.out, &j.Op)...),
+		Details: append([]string{of}, Choose(c.given, c.out, &j.Op)...),
 	})
 	return nil
 }

@@ -348,7 +348,12 @@ func (p *purge) deleteFile(ctx context.Context, trash *state.Trash, f *disk.Targ
 	if err := p.checkStillDue(trash); err != nil {
 		return err
 	}
-	if disk.MayBeLabelled(f.Name) {
+	if trash.Seal != "" {
+		if err := disk.Unseal(ctx, f.Through.Host, disk.Ref{Pool: f.Pool, Name: f.Name}); err != nil {
+			return err
+		}
+	}
+	if disk.MayBeLabelled(f.Name) || trash.Seal != "" {
 		if err := disk.DropLabels(ctx, f.Through.Host, f.Pool, f.Name); err != nil {
 			return err
 		}

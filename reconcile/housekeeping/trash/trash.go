@@ -3,6 +3,7 @@
 package trash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type Bin struct {
 	*reach.Fleet
 	// IsRead reports whether a download needs an entry, which then outlasts its time.
 	IsRead func(*state.Trash) bool
+	// Merge merges the overlays on some bases into them, and returns why the others stay, by ID.
+	Merge func(context.Context, func(*state.Trash) bool) map[string]error
 }
 
 // List lists the entries of the trash, with the allocated size of their files where a host reports it.
@@ -127,6 +130,7 @@ func (b *Bin) Empty(ctx context.Context, e planner.PurgeRequest) (planner.PurgeR
 		p = b.preparePurge(ctx, b.Record.State(), chosen)
 	}
 	left, forgotten := p.deleteTrash(ctx, chosen)
+	b.mergeLeft(ctx, chosen, left)
 	for _, trash := range chosen {
 		if err := left[trash.ID]; err != nil {
 			out.Kept[trash.ID] = err.Error()
@@ -137,6 +141,28 @@ func (b *Bin) Empty(ctx context.Context, e planner.PurgeRequest) (planner.PurgeR
 		}
 	}
 	return out, nil
+}
+
+// mergeLeft gives back the room of the confirmed bases that a purge has left, and updates why each stays.
+func (b *Bin) mergeLeft(ctx context.Context, confirmed []*state.Trash, left map[string]error) {
+	bases := slices.DeleteFunc(slices.Clone(confirmed), func(t *state.Trash) bool {
+		return t.Seal == "" || !errors.Is(left[t.ID], disk.ErrInUse)
+	})
+	if len(bases) == 0 {
+		return
+	}
+	unmerged := b.Merge(ctx, func(t *state.Trash) bool {
+		return slices.ContainsFunc(bases, func(base *state.Trash) bool { return base.ID == t.ID })
+	})
+	err := b.PurgeDueAmong(ctx, func(t *state.Trash) bool { // The merged files are in the trash under the same address.
+		return slices.ContainsFunc(bases, func(base *state.Trash) bool { return base.Instance == t.Instance })
+	})
+	for _, base := range bases {
+		_, stays := b.Record.State().Trash.Get(base.ID)
+		if left[base.ID] = cmp.Or(unmerged[base.ID], err, left[base.ID]); !stays {
+			left[base.ID] = unmerged[base.ID]
+		}
+	}
 }
 
 // commitConfirmation records the user's confirmation and returns the entries that it covers. They can't be undeleted
@@ -185,10 +211,11 @@ func (p *purge) withoutUsed(ctx context.Context, chosen []*state.Trash, kept map
 		if err != nil {
 			p.left[trash.ID] = err
 		}
-		if errors.Is(err, disk.ErrInUse) {
+		isUsed := errors.Is(err, disk.ErrInUse) && trash.Seal == "" // A base is merged instead.
+		if isUsed {
 			kept[trash.ID] = err.Error()
 		}
-		return errors.Is(err, disk.ErrInUse)
+		return isUsed
 	})
 }
 

@@ -102,7 +102,9 @@ func (s *streaming) takeSnapshots(ctx context.Context, dom golibvirt.Domain) err
 	}
 	err := s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.markInMemory(s.copies, s.mark) })
 	if err == nil {
-		s.quiesced, err = s.h.whileQuiesced(ctx, dom, func() error { return s.h.beginSnapshots(ctx, dom, names, nil) })
+		s.quiesced, err = s.h.whileQuiesced(ctx, dom, func() error {
+			return s.h.callAtOneInstant(ctx, dom, takingSnapshots(dom, names))
+		})
 	}
 	if err != nil || !slices.ContainsFunc(s.copies, backupCopy.usesMemory) {
 		return err

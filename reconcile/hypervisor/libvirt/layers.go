@@ -57,19 +57,27 @@ func (h *host) AddLayers(ctx context.Context, id string, layers []hypervisor.Lay
 		if err := h.snapshotOnto(ctx, d, layers); err != nil {
 			return err
 		}
-		var renames []hypervisor.DiskRename // libvirt skips a disk that the two definitions describe differently.
-		for _, l := range layers {
-			renames = append(renames, hypervisor.DiskRename{From: l.Base, To: l.Top})
-		}
-		return h.RepointDisks(ctx, id, renames)
+		return h.pointAtTops(ctx, id, layers...)
 	})
 }
 
 // snapshotOnto adds the layers that an active domain doesn't have yet.
 func (h *host) snapshotOnto(ctx context.Context, d layeredDomain, layers []hypervisor.Layer) error {
-	canCommit, err := h.canCommit(ctx)
+	add, err := h.prepareLayers(ctx, d, layers)
 	if err != nil {
 		return err
+	}
+	defer h.forgetDomain(d.ref)
+	return h.doWithTimeout(ctx, flushPatience, add)
+}
+
+// prepareLayers checks layers, and returns the call that adds those which an active domain doesn't have yet.
+func (h *host) prepareLayers(
+	ctx context.Context, d layeredDomain, layers []hypervisor.Layer,
+) (add func(*golibvirt.Libvirt) error, err error) {
+	canCommit, err := h.canCommit(ctx)
+	if err != nil {
+		return nil, err
 	}
 	tops := map[string]string{}
 	for _, l := range layers {
@@ -79,23 +87,22 @@ func (h *host) snapshotOnto(ctx context.Context, d layeredDomain, layers []hyper
 		base, top, err := h.readLayer(ctx, l)
 		switch {
 		case err != nil:
-			return err
+			return nil, err
 		case d.devs[l.Base] == "":
-			return fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
+			return nil, fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
 		case top.BackingPath != l.Base || top.Bytes != base.Bytes: // libvirt checks neither.
-			return fmt.Errorf("%w: %s is no overlay of %s with its size", hypervisor.ErrRefused, l.Top, l.Base)
+			return nil, fmt.Errorf("%w: %s is no overlay of %s with its size", hypervisor.ErrRefused, l.Top, l.Base)
 		case !canCommit && !takesShallowMirror(&base, &top):
-			return errOddOverlay(l.Base)
+			return nil, errOddOverlay(l.Base)
 		}
 		tops[d.devs[l.Base]] = l.Top
 	}
-	if len(tops) == 0 {
-		return nil
-	}
 	const flags = golibvirt.DomainSnapshotCreateDiskOnly | golibvirt.DomainSnapshotCreateAtomic |
 		golibvirt.DomainSnapshotCreateReuseExt | golibvirt.DomainSnapshotCreateNoMetadata
-	defer h.forgetDomain(d.ref)
-	return h.doWithTimeout(ctx, flushPatience, func(rpc *golibvirt.Libvirt) error {
+	return func(rpc *golibvirt.Libvirt) error {
+		if len(tops) == 0 {
+			return nil
+		}
 		if err := activateDisks(rpc, d.ref); err != nil {
 			return err
 		}
@@ -105,7 +112,7 @@ func (h *host) snapshotOnto(ctx context.Context, d layeredDomain, layers []hyper
 		text := storagexml.EncodeLayers(slices.Sorted(maps.Keys(d.drives)), tops)
 		_, err := rpc.DomainSnapshotCreateXML(d.ref, text, uint32(flags))
 		return err
-	})
+	}, nil
 }
 
 // CommitLayer implements hypervisor.Layers. Until the pivot, the guest reads and writes Top, which hides whatever part
@@ -138,14 +145,20 @@ func (h *host) pointAtBase(ctx context.Context, id string, l hypervisor.Layer) e
 	return h.RepointDisks(ctx, id, []hypervisor.DiskRename{{From: l.Top, To: l.Base}, {From: l.Base, To: l.Base}})
 }
 
-func (h *host) pointAtTop(ctx context.Context, id string, l hypervisor.Layer) error {
-	return h.RepointDisks(ctx, id, []hypervisor.DiskRename{{From: l.Base, To: l.Top}})
+// pointAtTops is pointAtBase for the tops of layers. When libvirt adds a layer, it skips a disk that the two definitions
+// describe differently.
+func (h *host) pointAtTops(ctx context.Context, id string, layers ...hypervisor.Layer) error {
+	var renames []hypervisor.DiskRename
+	for _, l := range layers {
+		renames = append(renames, hypervisor.DiskRename{From: l.Base, To: l.Top}, hypervisor.DiskRename{From: l.Top, To: l.Top})
+	}
+	return h.RepointDisks(ctx, id, renames)
 }
 
 func (h *host) commitRunning(
 	ctx context.Context, id string, d layeredDomain, l hypervisor.Layer, progress func(hypervisor.JobProgress),
 ) error {
-	if err := h.pointAtTop(ctx, id, l); err != nil { // After a crash, the guest must not start on half a commit.
+	if err := h.pointAtTops(ctx, id, l); err != nil { // After a crash, the guest must not start on half a commit.
 		return err
 	}
 	canCommit, err := h.canCommit(ctx)
@@ -155,7 +168,7 @@ func (h *host) commitRunning(
 	if dev := d.devs[l.Top]; !canCommit || !standsOn(d.drives[dev], l.Base) {
 		return h.rewriteBase(ctx, d.ref, dev, l, progress)
 	}
-	return h.commitAndPivot(ctx, d.ref, d.devs[l.Top], l, progress)
+	return h.commitAndPivot(ctx, d.ref, l, progress)
 }
 
 func (h *host) canCommit(ctx context.Context) (bool, error) {
@@ -167,14 +180,9 @@ func (h *host) canCommit(ctx context.Context) (bool, error) {
 func (h *host) commitStopped(
 	ctx context.Context, id string, dom golibvirt.Domain, l hypervisor.Layer, progress func(hypervisor.JobProgress),
 ) error {
-	saved, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
-		return rpc.DomainHasManagedSaveImage(dom, 0)
-	})
+	err := h.checkUnsaved(ctx, dom)
 	if err != nil {
 		return err
-	}
-	if saved != 0 {
-		return fmt.Errorf("%w: its managed save names that overlay, so it must be started first", hypervisor.ErrState)
 	}
 	if err = h.commitInCopier(ctx, id, l, progress); err == nil {
 		err = h.pointAtBase(ctx, id, l)
@@ -185,6 +193,17 @@ func (h *host) commitStopped(
 	d, err := h.readLayered(ctx, dom)
 	if err == nil && d.devs[l.Top] != "" { // Somebody has started the guest just before its definition changed.
 		return h.CommitLayer(ctx, id, l, progress)
+	}
+	return err
+}
+
+// checkUnsaved returns ErrState if a domain has a managed save, which names its present files.
+func (h *host) checkUnsaved(ctx context.Context, dom golibvirt.Domain) error {
+	saved, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
+		return rpc.DomainHasManagedSaveImage(dom, 0)
+	})
+	if err == nil && saved != 0 {
+		return fmt.Errorf("%w: its managed save names its present files, so it must be started first", hypervisor.ErrState)
 	}
 	return err
 }
@@ -206,20 +225,35 @@ func (h *host) commitInCopier(
 	}
 	disks := []domainxml.CopierSource{{Path: l.Top, Format: "qcow2", Sparse: true}}
 	return h.withCopier(ctx, copierID(id), disks, func(copier golibvirt.Domain) error {
-		return h.commitAndPivot(ctx, copier, domainxml.CopierDisk(0), l, progress)
+		return h.commitAndPivot(ctx, copier, l, progress)
 	})
 }
 
 // commitAndPivot commits the topmost file of an active domain's disk, or goes on with that, until the disk is Base.
 func (h *host) commitAndPivot(
-	ctx context.Context, dom golibvirt.Domain, dev string, l hypervisor.Layer, progress func(hypervisor.JobProgress),
+	ctx context.Context, dom golibvirt.Domain, l hypervisor.Layer, progress func(hypervisor.JobProgress),
 ) error {
-	begin := func(rpc *golibvirt.Libvirt) error { return beginCommit(rpc, dom, dev, l.Base) }
+	begin := func(rpc *golibvirt.Libvirt) error { return beginCommit(rpc, dom, l) }
 	return h.fillBaseAndPivot(ctx, dom, l, begin, progress)
 }
 
-// fillBaseAndPivot has begin start a job that writes the layer into Base, unless one runs, and makes Base the disk.
+// fillBaseAndPivot is fillInStep, and then makes Base the disk.
 func (h *host) fillBaseAndPivot(
+	ctx context.Context, dom golibvirt.Domain, l hypervisor.Layer, begin func(*golibvirt.Libvirt) error,
+	progress func(hypervisor.JobProgress),
+) error {
+	if err := h.fillInStep(ctx, dom, l, begin, progress); err != nil {
+		return err
+	}
+	err := h.pivotDisk(ctx, dom, hypervisor.Mirror{From: l.Top, To: l.Base})
+	if isNotFound(err) { // The job has ended instead. Callers would take that for a statement about the disk.
+		err = errCopyEnded
+	}
+	return h.explainMirror(ctx, l.Base, err)
+}
+
+// fillInStep has begin start a job that writes the layer into Base, unless one runs, and waits until Base is in step.
+func (h *host) fillInStep(
 	ctx context.Context, dom golibvirt.Domain, l hypervisor.Layer, begin func(*golibvirt.Libvirt) error,
 	progress func(hypervisor.JobProgress),
 ) error {
@@ -236,18 +270,10 @@ func (h *host) fillBaseAndPivot(
 	if err == nil {
 		err = h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) { return pollMirror(rpc, dom, l.Base, progress) })
 	}
-	if err == nil {
-		err = h.pivotDisk(ctx, dom, hypervisor.Mirror{From: l.Top, To: l.Base})
-		if isNotFound(err) { // The job has ended instead. Callers would take that for a statement about the disk.
-			err = errCopyEnded
-		}
-	}
-	if err != nil {
-		return h.explainMirror(ctx, l.Base, err)
-	}
-	return nil
+	return h.explainMirror(ctx, l.Base, err)
 }
 
-func beginCommit(rpc *golibvirt.Libvirt, dom golibvirt.Domain, dev, base string) error {
-	return rpc.DomainBlockCommit(dom, dev, golibvirt.OptString{base}, nil, 0, golibvirt.DomainBlockCommitActive)
+// beginCommit names the disk by the path of Top, so a late call finds no later overlay to write into Base.
+func beginCommit(rpc *golibvirt.Libvirt, dom golibvirt.Domain, l hypervisor.Layer) error {
+	return rpc.DomainBlockCommit(dom, l.Top, golibvirt.OptString{l.Base}, nil, 0, golibvirt.DomainBlockCommitActive)
 }

@@ -97,7 +97,7 @@ func (s staging) mergeByMirror(
 
 func (s staging) mergeByCommit(ctx context.Context, l hypervisor.Layer, progress func(hypervisor.JobProgress)) error {
 	begin := func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		if err := beginCommit(rpc, dom, domainxml.CopierDisk(0), l.Base); err != nil {
+		if err := beginCommit(rpc, dom, l); err != nil {
 			return err
 		}
 		return bitmaps{rpc, dom}.dropAll()

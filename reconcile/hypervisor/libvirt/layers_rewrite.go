@@ -85,8 +85,10 @@ func (h *host) pullBase(
 		d := bitmaps{rpc, dom}
 		disks, nodes, err := d.listDisks()
 		switch {
-		case err != nil, !standsOn(disks[dev], l.Base):
+		case err != nil:
 			return true, err
+		case !standsOn(disks[dev], l.Base):
+			return true, d.flush(disks[dev])
 		case hasEnded(hasBegun):
 			return false, errCopyEnded
 		}
@@ -116,22 +118,40 @@ func (h *host) pullBase(
 // layerName matches the names that the controller gives to layers.
 var layerName = lazy.Regexp(`/np-[0-9a-f-]{36}-top\d+-[^/]+$`)
 
-// pullingLayers returns the devices whose layer is pulling in its base. The domain's XML doesn't show that job.
+// pullingLayers returns the devices on which a layer is pulling in its base, or a backing file is being committed. The
+// domain's XML doesn't show those jobs.
 func pullingLayers(rpc *golibvirt.Libvirt, dom golibvirt.Domain, live string) (devs []string, err error) {
 	disks, err := domainxml.LiveDisks(live)
 	for dev, disk := range disks {
-		if !layerName().MatchString(disk.Path) {
+		if !layerName().MatchString(disk.Path) && !standsOnBase(disk) {
 			continue
 		}
 		found, kind, _, _, _, err := rpc.DomainGetBlockJobInfo(dom, dev, 0)
 		if err != nil {
 			return nil, err
 		}
-		if found != 0 && kind == int32(golibvirt.DomainBlockJobTypePull) {
+		if found != 0 && (kind == int32(golibvirt.DomainBlockJobTypePull) || kind == int32(golibvirt.DomainBlockJobTypeCommit)) {
 			devs = append(devs, dev)
 		}
 	}
 	return devs, err
+}
+
+// flush writes a disk's tables to its file. QEMU 7.2 ends a pull without that, so that its death would lose the data.
+func (d bitmaps) flush(disk domainxml.LiveDisk) error {
+	var said string
+	err := monitor(d).execute("human-monitor-command", arguments{"command-line": "qemu-io " + disk.Node + " flush"}, &said)
+	if err == nil && said == "" {
+		return nil
+	}
+	power, _, err := d.rpc.DomainGetState(d.dom, 0) // A pause flushes too.
+	if err != nil || golibvirt.DomainState(power) != golibvirt.DomainRunning {
+		return err
+	}
+	if err := d.rpc.DomainSuspend(d.dom); err != nil {
+		return err
+	}
+	return d.rpc.DomainResume(d.dom)
 }
 
 // passMarksUp completes the marks of a disk's topmost file with the parts that its backing file has, which a pull would
@@ -152,4 +172,12 @@ func (d bitmaps) passMarksUp(disk domainxml.LiveDisk, nodes map[string][]bitmap)
 		}
 	}
 	return nil
+}
+
+// ownFile matches the paths of the files that are named after a guest or a volume.
+var ownFile = lazy.Regexp(`/np-[0-9a-f-]{36}-[^/]+$`)
+
+// standsOnBase reports whether a disk of novaplan's is an overlay on another.
+func standsOnBase(disk domainxml.LiveDisk) bool {
+	return ownFile().MatchString(disk.Path) && len(disk.Backing) > 0 && ownFile().MatchString(disk.Backing[0].Path)
 }

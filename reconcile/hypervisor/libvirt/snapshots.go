@@ -32,9 +32,12 @@ func (h *host) SnapshotDisks(
 	ctx = h.apartIfOnCeph(ctx, id, paths...)
 	err = h.withOpenDisks(ctx, "snapshot", id, paths, func(dom golibvirt.Domain, open []openDisk) (err error) {
 		var copies []backupCopy
+		var layers []hypervisor.Layer
 		names := map[string]string{}
 		for i, d := range disks {
-			if name := d.InstantName(); name != "" && open[i].ReadOnly {
+			if d.Overlays {
+				layers = append(layers, hypervisor.Layer{Base: d.Path, Top: d.To})
+			} else if name := d.InstantName(); name != "" && open[i].ReadOnly {
 				readOnly = append(readOnly, d.To)
 			} else if name != "" {
 				names[open[i].dev] = name
@@ -46,7 +49,22 @@ func (h *host) SnapshotDisks(
 		if err != nil {
 			return err
 		}
-		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.beginSnapshots(ctx, dom, names, push) })
+		calls := takingSnapshots(dom, names)
+		if len(layers) > 0 {
+			add, err := h.prepareOverlays(ctx, id, dom, layers)
+			if err != nil {
+				return err
+			}
+			calls = append(calls, add)
+		}
+		if len(copies) > 0 {
+			calls = append(calls, func(rpc *golibvirt.Libvirt) error { return push.begin(rpc, "") })
+		}
+		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.callAtOneInstant(ctx, dom, calls) })
+		if len(layers) > 0 && err == nil { // A copier's locks still keep the guest from starting on the bases.
+			h.forgetDomain(dom)
+			err = h.pointAtTops(ctx, id, layers...)
+		}
 		if err != nil || len(copies) == 0 {
 			return err
 		}
@@ -61,23 +79,45 @@ func (h *host) SnapshotDisks(
 	return quiesced, err
 }
 
-// beginSnapshots takes instant snapshots and begins copies. No one call does both, so the guest stands still in between.
-func (h *host) beginSnapshots(
-	ctx context.Context, dom golibvirt.Domain, names map[string]string, push *pushing,
-) error {
-	hasCopies := push != nil && len(push.copies) > 0
+// takingSnapshots returns the call that takes instant snapshots with some names, if there are any.
+func takingSnapshots(dom golibvirt.Domain, names map[string]string) (calls []func(*golibvirt.Libvirt) error) {
+	if len(names) > 0 {
+		calls = append(calls, func(rpc *golibvirt.Libvirt) error { return monitor{rpc, dom}.takeSnapshots(names) })
+	}
+	return calls
+}
+
+// prepareOverlays is prepareLayers for dom, which is the domain with an ID or its copier.
+func (h *host) prepareOverlays(
+	ctx context.Context, id string, dom golibvirt.Domain, layers []hypervisor.Layer,
+) (func(*golibvirt.Libvirt) error, error) {
+	guest, err := domainRef(id)
+	if err == nil && guest.UUID != dom.UUID {
+		err = h.checkUnsaved(ctx, guest)
+	}
+	if err != nil {
+		return nil, err
+	}
+	d, err := h.readLayered(ctx, dom)
+	if err != nil {
+		return nil, err
+	}
+	return h.prepareLayers(ctx, d, layers)
+}
+
+// callAtOneInstant makes calls that each take some disks. If there are several, the guest stands still in between.
+func (h *host) callAtOneInstant(ctx context.Context, dom golibvirt.Domain, calls []func(*golibvirt.Libvirt) error) error {
 	return h.doWithTimeout(ctx, flushPatience, func(rpc *golibvirt.Libvirt) (err error) {
 		power, _, err := rpc.DomainGetState(dom, 0)
-		if err == nil && len(names) > 0 && hasCopies && golibvirt.DomainState(power) == golibvirt.DomainRunning {
+		if err == nil && len(calls) > 1 && golibvirt.DomainState(power) == golibvirt.DomainRunning {
 			if err = rpc.DomainSuspend(dom); err == nil {
 				defer func() { err = errors.Join(err, rpc.DomainResume(dom)) }()
 			}
 		}
-		if err == nil && len(names) > 0 {
-			err = monitor{rpc, dom}.takeSnapshots(names)
-		}
-		if err == nil && hasCopies {
-			err = push.begin(rpc, "")
+		for _, call := range calls {
+			if err == nil {
+				err = call(rpc)
+			}
 		}
 		return err
 	})

@@ -23,7 +23,7 @@ const (
 	Churn FaultKind = "churn" // Migrate only: the guest rewrites two thirds of each pass over its memory
 	Flood FaultKind = "flood" // Migrate only: the guest writes to its local disks faster than they are copied
 	Choke FaultKind = "choke" // Migrate only: half way through the memory, no more data gets through
-	Break FaultKind = "break" // Migrate, MergeLayer and CommitLayer only: fails half way
+	Break FaultKind = "break" // Migrate, MergeLayer, CommitLayer and FillBase only: fails half way
 	// Tear applies to Migrate only. The migration sticks, and a switch to post-copy fails with the guest's memory split
 	// between both hosts.
 	Tear FaultKind = "tear"

@@ -97,37 +97,42 @@ func (c *conn) AddLayers(ctx context.Context, uuid string, layers []hypervisor.L
 		if err := d.requireGuest(); err != nil {
 			return err
 		}
-		var files []layerFiles
-		var renames []hypervisor.DiskRename
-		for _, l := range layers {
-			f, err := t.w.findLayer(c.host, l)
-			switch {
-			case err != nil:
-				return err
-			case d.diskIndex(l.Top) >= 0:
-				continue
-			case d.diskIndex(l.Base) < 0:
-				return fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
-			case t.w.findFile(c.host, f.top.BackingPath).volume != f.base.volume || f.top.Bytes != f.base.Bytes:
-				return fmt.Errorf("%w: %s is no overlay of %s", hypervisor.ErrRefused, l.Top, l.Base)
-			}
-			files, renames = append(files, f), append(renames, hypervisor.DiskRename{From: l.Base, To: l.Top})
-		}
-		if len(files) == 0 {
-			return nil
-		}
-		if err := c.host.requireNoMerge(uuid); err != nil {
-			return err
-		}
-		if err := d.requireNoJob(); err != nil {
-			return err
-		}
-		for _, f := range files {
-			f.top.takeHistory(f.base.volume)
-			t.logVolume(f.top.pool, f.top.name)
-		}
-		return t.switchDisks(c.host, d, renames)
+		return t.addLayers(c.host, d, layers)
 	})
+}
+
+// addLayers gives a domain the layers that it doesn't have yet.
+func (t *txn) addLayers(h *host, d *domain, layers []hypervisor.Layer) error {
+	var files []layerFiles
+	var renames []hypervisor.DiskRename
+	for _, l := range layers {
+		f, err := t.w.findLayer(h, l)
+		switch {
+		case err != nil:
+			return err
+		case d.diskIndex(l.Top) >= 0:
+			continue
+		case d.diskIndex(l.Base) < 0:
+			return fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
+		case t.w.findFile(h, f.top.BackingPath).volume != f.base.volume || f.top.Bytes != f.base.Bytes:
+			return fmt.Errorf("%w: %s is no overlay of %s", hypervisor.ErrRefused, l.Top, l.Base)
+		}
+		files, renames = append(files, f), append(renames, hypervisor.DiskRename{From: l.Base, To: l.Top})
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	if err := h.requireNoMerge(d.Def.UUID); err != nil {
+		return err
+	}
+	if err := d.requireNoJob(); err != nil {
+		return err
+	}
+	for _, f := range files {
+		f.top.takeHistory(f.base.volume)
+		t.logVolume(f.top.pool, f.top.name)
+	}
+	return t.switchDisks(h, d, renames)
 }
 
 // takeHistory gives a volume the marks and the writeMark of the one whose place it takes.

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// merge is a MergeLayer or CommitLayer in progress. It writes half of the blocks when it begins, and goes on without
+// merge is a MergeLayer, CommitLayer or FillBase in progress. It writes half of the blocks when it begins, and goes on without
 // its caller until EndCopy. It isn't journalled, so it breaks off with the process that holds the World.
 type merge struct {
 	layerFiles
@@ -97,14 +97,9 @@ func (c *conn) CommitLayer(
 // which the mirror then empties.
 func (t *txn) prepareRewrite(h *host, f layerFiles, isActive, isPulled bool) error {
 	if isActive && !isPulled {
-		if t.w.freeBytes(h, f.top.pool) == 0 {
-			return fmt.Errorf("pull into %s: %w", f.top.name, hypervisor.ErrNoSpace)
+		if err := t.pullBase(h, f); err != nil {
+			return err
 		}
-		dirty := maps.Clone(f.top.Dirty)
-		f.top.BackingPath, f.top.BackingFormat = f.base.BackingPath, f.base.BackingFormat
-		t.overwrite(f.top, f.top.layer().Over(f.base.layer()))
-		f.top.Dirty = dirty
-		t.logVolume(f.top.pool, f.top.name)
 	}
 	f.base.Marks, f.base.Dirty = "", nil
 	if isActive {

@@ -21,9 +21,11 @@ func (c *conn) SnapshotDisks(
 	if err != nil {
 		return false, err
 	}
-	copies := slices.DeleteFunc(slices.Clone(disks), func(d hypervisor.DiskCopy) bool { return d.InstantName() != "" })
-	paused := len(copies) > 0 && len(copies) < len(disks) && c.withoutFaults().PauseDomain(ctx, uuid) == nil
-	data, err := c.takeSnapshots(ctx, "SnapshotDisks", disks)
+	copies := slices.DeleteFunc(slices.Clone(disks), func(d hypervisor.DiskCopy) bool {
+		return d.InstantName() != "" || d.Overlays
+	})
+	paused := hypervisor.CountKinds(disks) > 1 && c.withoutFaults().PauseDomain(ctx, uuid) == nil
+	data, err := c.takeSnapshots(ctx, "SnapshotDisks", uuid, disks)
 	if err == nil && paused {
 		err = c.ResumeDomain(ctx, uuid)
 	}
@@ -42,12 +44,13 @@ func (c *conn) SnapshotDisks(
 // SnapshotVolume implements hypervisor.Snapshots.
 func (c *conn) SnapshotVolume(ctx context.Context, _, snapshot string) error {
 	volume, _, _ := strings.Cut(snapshot, "@")
-	_, err := c.takeSnapshots(ctx, "SnapshotVolume", []hypervisor.DiskCopy{{Path: volume, To: snapshot}})
+	_, err := c.takeSnapshots(ctx, "SnapshotVolume", "", []hypervisor.DiskCopy{{Path: volume, To: snapshot}})
 	return err
 }
 
-// takeSnapshots takes the instant snapshots among disks, and returns what the others hold at that instant.
-func (c *conn) takeSnapshots(ctx context.Context, method string, disks []hypervisor.DiskCopy) ([]Data, error) {
+// takeSnapshots takes the instant snapshots and lays the overlays among disks, and returns what the others hold at that
+// instant.
+func (c *conn) takeSnapshots(ctx context.Context, method, uuid string, disks []hypervisor.DiskCopy) ([]Data, error) {
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped {
 		return nil, c.admissionError(method, admitted)
@@ -58,11 +61,14 @@ func (c *conn) takeSnapshots(ctx context.Context, method string, disks []hypervi
 				return nil, err
 			}
 		}
+		var layers []hypervisor.Layer
 		for _, d := range disks {
 			data, err := t.w.readChain(c.host, d.Path)
 			switch {
 			case err != nil:
 				return nil, err
+			case d.Overlays:
+				layers = append(layers, hypervisor.Layer{Base: d.Path, Top: d.To})
 			case d.InstantName() == "" && !isDevicePath(d.To):
 				others = append(others, data)
 			case d.InstantName() == "" || t.w.findFile(c.host, d.To).volume != nil:
@@ -75,6 +81,21 @@ func (c *conn) takeSnapshots(ctx context.Context, method string, disks []hypervi
 				}
 				t.logVolume(f.pool, name)
 			}
+		}
+		if len(layers) == 0 {
+			return others, nil
+		}
+		d, err := c.host.findDomain(uuid)
+		if err != nil {
+			return nil, err
+		}
+		if err := t.addLayers(c.host, d, layers); err != nil {
+			return nil, err
+		}
+		for _, l := range layers {
+			base := t.w.findFile(c.host, l.Base)
+			base.Written = untracked // A guest goes back to it on purpose.
+			t.logVolume(base.pool, base.name)
 		}
 		return others, nil
 	})

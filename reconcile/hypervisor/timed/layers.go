@@ -31,3 +31,11 @@ func (t timedHost) CommitLayer(
 		return t.host.CommitLayer(ctx, uuid, l, progress)
 	})
 }
+
+func (t timedHost) FillBase(
+	ctx context.Context, uuid string, l hypervisor.Layer, above string, progress func(hypervisor.JobProgress),
+) error {
+	return t.doCopy(ctx, "FillBase", func(ctx context.Context) error {
+		return t.host.FillBase(ctx, uuid, l, above, progress)
+	})
+}

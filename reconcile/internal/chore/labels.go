@@ -21,6 +21,7 @@ type poolLabels struct {
 	pool    state.Pool
 	want    []operation.Label // labels of the recorded snapshots, volumes and shelved instances
 	trashed map[string]bool   // names of files in the trash, whose labels must go
+	seals   []string          // those of the bases in the trash
 }
 
 // SyncLabels makes the labels in the pools match the record. They differ for files that predate labels, after a rename,
@@ -72,8 +73,12 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 		if trash.Doubted { // A takeover needs the label to find out whether the entry was undeleted.
 			continue
 		}
+		if trash.Seal != "" { // Without its seal, a takeover knows that the base is no snapshot.
+			p := at(trash.Host, trash.Pool)
+			p.seals = append(p.seals, disk.At(trash.Host, trash.Pool, trash.Disks[0].Path).Seal(trash.Seal).Name)
+		}
 		for _, d := range trash.Disks {
-			if name := path.Base(d.Path); disk.MayBeLabelled(name) {
+			if name := path.Base(d.Path); disk.MayBeLabelled(name) || trash.Seal != "" {
 				at(trash.Host, trash.Pool).trashed[name] = true
 			}
 		}
@@ -138,6 +143,11 @@ func (k *Keeper) writeLabels(
 	for _, name := range slices.Sorted(maps.Keys(p.trashed)) {
 		if len(labels[disk.TrimExtension(name)]) > 0 {
 			errs = append(errs, disk.DropLabels(ctx, h, pool, name))
+		}
+	}
+	for _, name := range p.seals {
+		if files[name] {
+			errs = append(errs, disk.Delete(ctx, h, pool, name))
 		}
 	}
 	return errors.Join(errs...)

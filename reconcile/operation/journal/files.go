@@ -103,6 +103,10 @@ func (j Journal) attemptFiles(token string) (files []File) {
 		}
 	case j.Op.Kind == state.OfDisks:
 		for _, p := range j.Parts(token) {
+			if p.IsBase() {
+				files = append(files, j.baseFiles(p, token, stage)...)
+				continue
+			}
 			files = append(files, newFile(p.To, p.Snapshot(), stage, JobTarget|Labelled))
 			if p.Scratch.Name != "" {
 				files = append(files, scratchFile(p.Scratch))

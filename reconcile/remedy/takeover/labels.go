@@ -70,6 +70,7 @@ func (t *takeover) selectLabelled(seen *observed.Fleet) state.RecordFound {
 	t.spareUnreadable()
 	found.Spared = t.spared
 	t.collectReplicaLeftovers(&found)
+	t.collectBases(&found)
 	t.noteUnlabelled(found)
 	t.noteLostVolumes(found)
 	t.noteReplacedFiles(found)
@@ -247,12 +248,22 @@ func (t *takeover) checkShelved(l *foundLabel) (recorded bool, reason string) {
 
 // checkSnapshot is checkShelved for a snapshot.
 func (t *takeover) checkSnapshot(l *foundLabel) (recorded bool, reason string) {
-	s := l.Snapshot
+	s := new(*l.Snapshot)
+	s.Host = l.in.host
 	if has, ok := t.st.Snapshots.Get(string(s.Address)); ok {
-		if has.Disk.Path == s.Disk.Path {
+		hasSameFiles := slices.EqualFunc(has.Parts, s.Parts, func(a, b state.SnapshotPart) bool {
+			return a.Disk.Path == b.Disk.Path
+		})
+		switch {
+		case has.IsSameAs(s) && !hasSameFiles: // A merge lies between the two, and the seals say which is later.
+			return t.findUnsealed(has) == "" || t.findUnsealed(s) != "", ""
+		case has.Disk.Path == s.Disk.Path:
 			return true, ""
 		}
 		return false, "the record has another snapshot of that name"
+	}
+	if base := t.findUnsealed(s); base != "" {
+		return false, base + " no longer holds it"
 	}
 	if disk.IsInstant(s.Disk.Path) { // Its label is deleted before it is.
 		if name := disk.HolderOf(path.Base(s.Disk.Path)); l.in.files[name].Name == "" {

@@ -25,7 +25,7 @@ func recordedAddresses(st state.State) map[string]spec.Address {
 		all[v.UUID] = v.Address
 	}
 	for _, s := range st.Snapshots.All() {
-		all[s.Disk.Path] = s.Address
+		all[s.AllParts()[0].Key()] = s.Address
 	}
 	return all
 }
@@ -34,7 +34,7 @@ func recordedAddresses(st state.State) map[string]spec.Address {
 func (t *takeover) useRecordedAddress(l *foundLabel) {
 	switch {
 	case l.Snapshot != nil:
-		l.Snapshot.Address = cmp.Or(t.addresses[l.Snapshot.Disk.Path], l.Snapshot.Address)
+		l.Snapshot.Address = cmp.Or(t.addresses[l.Snapshot.AllParts()[0].Key()], l.Snapshot.Address)
 	case l.Shelved != nil:
 		l.Shelved.Instance.Address = cmp.Or(t.addresses[l.Shelved.Instance.UUID], l.Shelved.Instance.Address)
 	case l.Volume != nil:

@@ -184,7 +184,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	}
 	commands = append(commands, t.thawCommands()...)
 	images.By = by
-	if images.Found()+len(images.Leftovers)+len(images.Spared) > 0 {
+	if images.Found()+len(images.Leftovers)+len(images.Spared)+len(images.Unsealed)+len(images.Bases) > 0 {
 		commands = append(commands, state.Command{Restore: &images})
 	}
 	commands = append(commands, t.firmware...)

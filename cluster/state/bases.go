@@ -1,0 +1,225 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// A snapshot in a pool of files keeps the disk's own file, which becomes a base: nothing writes to it, and the guest
+// goes on in an overlay. The record has each base as a part of a snapshot, or in the trash once that is discarded. The
+// headers of the files say which stands on which. See reconcile/merge/DESIGN.md.
+
+// MaxBases is the number of bases that one disk can have. libvirt 10.8 and later can't handle chains of more than 24
+// files, of which an image and the layer of a migration are two.
+const MaxBases = 16
+
+// basePrefix begins the ID of a base in the trash.
+const basePrefix = "base-"
+
+// OwnerOfFile returns the UUID of the guest or volume that a file of novaplan's is named after, or "".
+func OwnerOfFile(file string) string {
+	const length = 36
+	if name, ok := strings.CutPrefix(path.Base(file), "np-"); ok && len(name) > length && name[length] == '-' {
+		return name[:length]
+	}
+	return ""
+}
+
+// IsBase reports whether the part is the former file of its disk, and no copy.
+func (p SnapshotPart) IsBase() bool { return p.Seal != "" }
+
+// Key returns a name that only this snapshot of the disk ever has. A base is used again after a merge, but no seal.
+func (p SnapshotPart) Key() string { return cmp.Or(p.Seal, path.Base(p.Disk.Path)) }
+
+// Returns reports whether a disk of an owner can go back to the part without a copy, as an overlay in a pool of a host.
+func (p SnapshotPart) Returns(s *DiskSnapshot, owner string, host spec.Address, pool Pool) bool {
+	return p.IsBase() && OwnerOfFile(p.Disk.Path) == owner && PoolKey(s.Host, p.Pool) == PoolKey(host, pool)
+}
+
+// Overlays reports whether a disk of the guest is to go on in an overlay, while the snapshot keeps its file.
+func (s *DiskSnapshot) Overlays(name string) bool {
+	return s != nil && slices.Contains(strings.Split(s.Overlaid, ","), name)
+}
+
+// TrashedBases yields the bases of discarded snapshots.
+func (st State) TrashedBases() iter.Seq2[string, *Trash] { return st.Trash.Prefix(basePrefix) }
+
+// Bases yields the host, pool and path of every base.
+func (st State) Bases() iter.Seq[HostedDisk] {
+	return func(yield func(HostedDisk) bool) {
+		for _, s := range st.Snapshots.All() {
+			for _, p := range s.Parts {
+				if p.IsBase() && !yield(HostedDisk{s.Host, p.Pool, p.Disk}) {
+					return
+				}
+			}
+		}
+		for _, trash := range st.TrashedBases() {
+			if !yield(HostedDisk{trash.Host, trash.Pool, trash.Disks[0]}) {
+				return
+			}
+		}
+	}
+}
+
+// BaseAmong returns the path of a base that is one of some disks, or "". No name of a base is used for another file.
+func (st State) BaseAmong(disks []Disk) string {
+	for base := range st.Bases() {
+		if hasFile(disks, base.Disk.Path) {
+			return base.Disk.Path
+		}
+	}
+	return ""
+}
+
+// OwnersOf returns the UUIDs of the guests and volumes whose files an operation may open.
+func (st State) OwnersOf(op *Operation) (all []string) {
+	addSnapshot := func(s *DiskSnapshot) {
+		for _, p := range s.AllParts() {
+			all = append(all, OwnerOfFile(p.Disk.Path))
+		}
+	}
+	recorded, _ := st.Instances.Get(string(op.Instance))
+	for _, in := range []*Instance{recorded, op.Build} {
+		if in == nil {
+			continue
+		}
+		all = append(all, in.UUID)
+		for _, d := range in.AttachedVolumes() {
+			all = append(all, d.Volume.UUID)
+		}
+		for _, image := range []spec.Address{in.Image, in.Rescue} {
+			if s, ok := st.Snapshots.Get(string(image)); ok {
+				addSnapshot(s)
+			}
+		}
+	}
+	if op.Volume != nil {
+		all = append(all, op.Volume.UUID)
+	}
+	if s := op.SourceSnapshot(); s != nil && s.Disk.Path != "" {
+		addSnapshot(s)
+	} else if s != nil {
+		if taken, ok := st.Snapshots.Get(string(s.Address)); ok {
+			addSnapshot(taken)
+		}
+	}
+	return all
+}
+
+// OperationOn returns an open operation that may open files of a guest or volume, or nil. A released backup has let go
+// of them.
+func (st State) OperationOn(owner string) *Operation {
+	for op := range st.Open() {
+		if !op.IsReleased() && slices.Contains(st.OwnersOf(op), owner) {
+			return op
+		}
+	}
+	return nil
+}
+
+// recordOverlays makes the overlays that a snapshot has laid the disks of its guest or volume.
+func (t *transition) recordOverlays(op *Operation, found *DiskSnapshot) {
+	for _, p := range found.Parts {
+		if p.Overlay != "" {
+			t.replaceFile(op.Instance, p.Disk.Path, p.Overlay)
+		}
+	}
+}
+
+// replaceFile gives a disk another file with the same data and marks. instance is "" for a volume that none has.
+func (t *transition) replaceFile(instance spec.Address, old, file string) {
+	replaced := func(disks []Disk) []Disk {
+		disks = slices.Clone(disks)
+		for i := range disks {
+			if disks[i].Path == old {
+				disks[i].Path = file
+			}
+		}
+		return disks
+	}
+	if in, ok := t.Instances.Get(string(instance)); ok {
+		if r := t.ReplicaOf(in); r != nil && r.Copy.DiskOf(old) != nil {
+			next := *r
+			next.Copy = new(*r.Copy)
+			next.Copy.Disks = slices.Clone(r.Copy.Disks)
+			next.Copy.DiskOf(old).Of = file
+			t.setReplica(next)
+		}
+		t.setLayers(in, slices.DeleteFunc(slices.Clone(in.Layers), func(l Layer) bool { return l.Top == file }))
+		t.editDisks(instance, replaced)
+	}
+	if v := t.VolumeIn(old); v != nil {
+		t.editVolume(v.Address, func(v *Volume) { v.Path = file })
+	}
+	for _, op := range slices.Collect(t.Open()) {
+		if op.Phase == Pending && op.Build != nil && hasFile(op.Build.Disks, old) {
+			next := *op
+			next.Build = new(*op.Build)
+			next.Build.Disks = replaced(op.Build.Disks)
+			t.setOperation(&next)
+		}
+	}
+}
+
+// VolumeIn returns the volume that has a file of novaplan's, or nil.
+func (st State) VolumeIn(file string) *Volume {
+	if !strings.Contains(path.Base(file), "-"+DiskVolume) {
+		return nil
+	}
+	for _, v := range st.Volumes.All() {
+		if v.Path == file {
+			return v
+		}
+	}
+	return nil
+}
+
+// IsSameAs reports whether two descriptions with bases are of one snapshot. Merges change its files, but not its seals.
+func (s *DiskSnapshot) IsSameAs(other *DiskSnapshot) bool {
+	return slices.ContainsFunc(s.Parts, SnapshotPart.IsBase) &&
+		slices.EqualFunc(s.Parts, other.Parts, func(a, b SnapshotPart) bool { return a.Seal == b.Seal })
+}
+
+// TakesOverlays reports whether the guest's disks can go on in overlays. The owner of an adopted guest may count on the
+// names of its files, and a revert on those that an unconfirmed resize keeps.
+func (in *Instance) TakesOverlays() bool { return in.Found == nil && in.Kept == nil && !in.Rescued() }
+
+// TakesOverlay reports whether the file of a disk in a pool can become a base.
+func (d *Disk) TakesOverlay(pool Pool) bool {
+	return pool.Traits().Overlays && d.Format == pool.Traits().Format && !d.Volume.ReadOnly && OwnerOfFile(d.Path) != ""
+}
+
+// KeepsBases reports whether all members know snapshots that keep the files of their disks.
+func (st State) KeepsBases() bool { return !st.isBelow(levelDefaults) }
+
+// RunningOn returns a running operation that may open files of a guest or volume, or nil.
+func (st State) RunningOn(owner string) *Operation {
+	for _, op := range st.Running() {
+		if !op.IsReleased() && slices.Contains(st.OwnersOf(op), owner) {
+			return op
+		}
+	}
+	return nil
+}
+
+// CopiesBase reports whether the operation makes a temporary copy of a base for a download. Its Volume is made up.
+func (o *Operation) CopiesBase() bool { return o.Kind == OfDisks && o.SourceSnapshot() != nil }
+
+// GoesBackTo reports whether a restore needs no copy of a part of its snapshot, as far as the record tells.
+func (st State) GoesBackTo(op *Operation, p SnapshotPart) bool {
+	s := op.SourceSnapshot()
+	if op.Action == RestoreVolume {
+		return p.Returns(s, op.Volume.UUID, op.To, op.Volume.Pool)
+	}
+	in, ok := st.Instances.Get(string(op.Instance))
+	return ok && in.Found == nil && slices.ContainsFunc(in.BackedUpDisks(), func(d NamedDisk) bool {
+		return (d.IsVolume() || d.Name == p.Of.Name) &&
+			p.Returns(s, cmp.Or(d.Volume.UUID, in.UUID), cmp.Or(op.To, in.Host), in.PoolOf(d.Disk))
+	})
+}

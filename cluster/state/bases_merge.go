@@ -1,0 +1,145 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// MergeJob says where a host may be writing into a base in the trash.
+type MergeJob struct {
+	Host spec.Address `json:"host"`
+	UUID string       `json:"uuid"` // for which the host's EndCopy ends the job
+}
+
+// MergeBase notes a stage of the merge of an overlay into a base in the trash. The overlay stays right throughout, so
+// the merge can be given up at any time before the base takes its place.
+type MergeBase struct {
+	Epoch uint64 `json:"epoch"`
+	Trash string `json:"trash"` // the ID of the base
+	// Job is committed before the first write.
+	Job *MergeJob `json:"job,omitempty"`
+	// Replaces is the overlay whose data the base has now. If that is a disk of Instance, it stays as a Layer until the
+	// guest has left it. The file of a snapshot, or of a volume without an instance, goes to the trash.
+	Replaces string       `json:"replaces,omitempty"`
+	Instance spec.Address `json:"instance,omitempty"`
+	Used     int64        `json:"used,omitempty"` // the room that the base takes now, in bytes
+}
+
+// WhyUnmergeable says why the record allows no merge into a base of the trash now, or returns "".
+func (st State) WhyUnmergeable(trash *Trash) string {
+	t := transition{State: st}
+	switch op := st.OperationOn(OwnerOfFile(trash.Disks[0].Path)); {
+	case trash.Doubted || !trash.Over(st.Time) || trash.Purged == nil && t.purgesSuspended():
+		return "it isn't due"
+	case st.Site.Holds():
+		return "the site is shut down"
+	case st.IsHeld(trash.Instance.Tenant()) || st.Restoration.NeedsTakeover():
+		return "the record was restored"
+	case op != nil:
+		return "operation " + op.ID + " needs the disk"
+	}
+	return ""
+}
+
+// PartIn returns the snapshot that has a base, and the position of that part. The snapshot is nil if there is none.
+func (st State) PartIn(file string) (*DiskSnapshot, int) {
+	for _, s := range st.Snapshots.All() {
+		if n := slices.IndexFunc(s.Parts, func(p SnapshotPart) bool { return p.IsBase() && p.Disk.Path == file }); n >= 0 {
+			return s, n
+		}
+	}
+	return nil, -1
+}
+
+func (t *transition) mergeBase(c *MergeBase) *Refusal {
+	if refused := t.requireLevel(levelDefaults); refused != nil {
+		return refused
+	}
+	trash, ok := t.Trash.Get(c.Trash)
+	switch {
+	case c.Epoch != t.entry.Term:
+		return refuse(WrongEpoch, "another leader was elected during the merge into %s", c.Trash)
+	case !ok || trash.Seal == "":
+		return refuse(Unknown, "the trash has no base %s", c.Trash)
+	case t.WhyUnmergeable(trash) != "":
+		return refuse(NotReady, "%s", t.WhyUnmergeable(trash))
+	case c.Job != nil:
+		next := *trash
+		next.Merge = c.Job
+		t.Trash = t.Trash.With(next.ID, &next)
+		return nil
+	case trash.Merge == nil:
+		return refuse(WrongPhase, "no merge into %s has begun", trash.Disks[0].Path)
+	}
+	if refused := t.putBaseInPlace(trash, c); refused != nil {
+		return refused
+	}
+	t.Trash = t.Trash.Without(trash.ID)
+	t.addEvent(trash.deletionEvent())
+	return nil
+}
+
+// putBaseInPlace gives a base to the guest, the volume or the snapshot that has its overlay.
+func (t *transition) putBaseInPlace(trash *Trash, c *MergeBase) *Refusal {
+	base, spent := trash.Disks[0].Path, trash.Disks[0]
+	spent.Path = c.Replaces
+	in, _ := t.Instances.Get(string(c.Instance))
+	switch s, n := t.PartIn(c.Replaces); {
+	case s != nil:
+		next := *s
+		next.Parts = slices.Clone(s.Parts)
+		next.Parts[n].Disk.Path, next.Parts[n].Used = base, c.Used
+		if s.Disk.Path == c.Replaces {
+			next.Disk.Path = base
+		}
+		t.Snapshots = t.Snapshots.With(string(s.Address), &next)
+		t.trashPart(trash.Instance, trash.Host, s.Parts[n], 0)
+	case in != nil && in.Phase == Active && len(in.Layers) == 0 && hasFile(in.Disks, c.Replaces):
+		t.replaceFile(in.Address, c.Replaces, base)
+		t.raiseGeneration(in.Address)
+		in, _ = t.Instances.Get(string(in.Address))
+		t.setLayers(in, []Layer{{Base: base, Top: c.Replaces}})
+	case t.VolumeIn(c.Replaces) != nil && t.VolumeIn(c.Replaces).Instance == "":
+		t.replaceFile("", c.Replaces, base)
+		t.trashPart(trash.Instance, trash.Host, SnapshotPart{Pool: trash.Pool, Disk: spent}, 0)
+	default:
+		return refuse(Stale, "%s is no longer the file of a disk or of a snapshot", c.Replaces)
+	}
+	return nil
+}
+
+// trashPart moves the file of a snapshot at an address to the trash.
+func (t *transition) trashPart(address, host spec.Address, p SnapshotPart, retention time.Duration) {
+	id := InstanceUUID(t.ClusterID, spec.Address(p.Disk.Path), 0) // No name is used for two files.
+	trash := &Trash{
+		ID: id, Instance: address, UUID: id, Host: host, Pool: p.Pool, Disks: []Disk{p.Disk}, Seal: p.Seal,
+		At: t.Time, Expires: t.Time.Add(retention),
+	}
+	if p.IsBase() {
+		trash.ID = basePrefix + id
+	}
+	t.Trash = t.Trash.With(trash.ID, trash)
+}
+
+// recordDeletedSnapshots moves the files of snapshots that a takeover has found to be deleted to the trash. A merge may
+// have made one of them a disk or another snapshot's base.
+func (t *transition) recordDeletedSnapshots(c *RecordFound) {
+	if len(c.Unsealed)+len(c.Bases) == 0 {
+		return
+	}
+	for _, address := range c.Unsealed {
+		t.discardSnapshot(address, snapshotRetention)
+	}
+	for _, base := range c.Bases { // No seal has that token.
+		part := SnapshotPart{Pool: base.Pool, Disk: base.Disk, Seal: "none"}
+		t.trashPart(spec.NewAddress("snapshot", "deleted"), base.Host, part, snapshotRetention)
+	}
+	holder := t.Holders()
+	for id, trash := range t.TrashedBases() {
+		if holder(trash) != "" {
+			t.Trash = t.Trash.Without(id)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hostwork"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
+)
+
+// An overlay begins as a layer over its disk, which an undo merges like any other. It becomes the disk in the command
+// that records the snapshot.
+
+// mayOverlay reports whether the disks that were planned for it can get overlays now. The memory of a suspended guest
+// belongs to its present files.
+func (r *Runner) mayOverlay(ctx context.Context) (bool, error) {
+	if r.op.Snapshot.Overlaid == "" || r.op.Instance == "" {
+		return r.op.Snapshot.Overlaid != "", nil
+	}
+	power, err := r.power(ctx, r.inst.Host)
+	if err != nil || power != hypervisor.PowerSaved && r.inst.TakesOverlays() {
+		return err == nil, err
+	}
+	r.warn(fmt.Sprintf("%s can't go on in overlays now, so its disks are copied in full", r.inst.Address))
+	return false, nil
+}
+
+// overlaidParts returns the parts of the latest attempt that keep the files of their disks.
+func (r *Runner) overlaidParts() []journal.Part {
+	if len(r.journal().Attempts()) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(r.journal().Parts(r.lastAttempt()), func(p journal.Part) bool { return !p.IsBase() })
+}
+
+// createPartOverlay creates the empty overlay of a part.
+func (r *Runner) createPartOverlay(ctx context.Context, p journal.Part) error {
+	if r.op.Instance != "" {
+		return r.createLayer(ctx, p.From, p.Layer())
+	}
+	return r.createDisk(ctx, p.Overlay, p.Format, p.Bytes, Image{Path: p.Path, Format: p.Format, Bytes: p.Bytes})
+}
+
+// noteOverlaysNeeded records that the guest writes to its overlays.
+func (r *Runner) noteOverlaysNeeded(ctx context.Context) error {
+	for _, p := range r.overlaidParts() {
+		l := p.Layer()
+		l.Needed = true
+		if err := r.guest().NoteLayer(ctx, state.NoteLayer{Layer: l}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeOverlays takes the guest off the overlays of all attempts.
+func (r *Runner) mergeOverlays(ctx context.Context) error {
+	if r.op.Instance == "" || r.op.Snapshot.Overlaid == "" {
+		return nil
+	}
+	err := r.guest().MergeLayers(ctx)
+	if errors.Is(err, hostwork.ErrMergedFileStays) {
+		err = asDefinite(err)
+	}
+	if r.undoing != nil {
+		return r.leaveIfUnmergeable(ctx, err)
+	}
+	return err
+}
+
+// sealBase completes the description of a part that keeps its disk's file, which the guest must have left.
+func (r *Runner) sealBase(ctx context.Context, p journal.Part, taken *state.SnapshotPart) error {
+	h, err := r.storageHostFor(ctx, p.From.Host, p.From.Pool)
+	if err != nil {
+		return err
+	}
+	if r.op.Instance != "" {
+		d, err := h.GetDomain(ctx, r.inst.UUID)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(d.Disks, p.Overlay.Path()) || d.Next != nil && slices.Contains(d.Next.Disks, p.Path) {
+			return fmt.Errorf("%w: the domain has lost the overlay %s", ErrInvalid, p.Overlay.Path())
+		}
+	}
+	v, err := p.From.Get(ctx, h)
+	if err != nil {
+		return err
+	}
+	taken.Seal, taken.Overlay, taken.Used = r.lastAttempt(), p.Overlay.Path(), v.Allocated
+	return disk.WriteSeal(ctx, h, p.From, taken.Seal)
+}
+
+// overlaysStep writes the overlays into the guest's stamp and into the labels of its volumes.
+func overlaysStep() Step {
+	return Step{
+		Name: "overlays", Does: "Write the overlays into the guest's stamp, and move the labels of volumes to them.",
+		Do:   func(ctx context.Context, r *Runner) error { return r.nameDiskFiles(ctx, true) },
+		Undo: func(ctx context.Context, r *Runner) error { return r.nameDiskFiles(ctx, false) },
+	}
+}
+
+// nameDiskFiles makes the stamp and the labels name the overlays, or else the files below them.
+func (r *Runner) nameDiskFiles(ctx context.Context, areOverlaid bool) error {
+	parts, in := r.overlaidParts(), *r.inst
+	if len(parts) == 0 || !r.isCommitted(journal.StepCopied+r.lastAttempt()) {
+		return nil
+	}
+	in.Disks, in.Layers = slices.Clone(in.Disks), nil
+	for _, p := range parts {
+		left := p.Overlay
+		if areOverlaid {
+			in.Disks[p.Index].Path, left = p.Overlay.Path(), p.From
+		}
+		if p.IsVolume() {
+			if err := r.moveLabel(ctx, left, in.Host, in.Disks[p.Index]); err != nil {
+				return err
+			}
+		} else if !areOverlaid { // It may have the snapshot's label.
+			if err := r.deleteOldLabel(ctx, p.From); err != nil {
+				return err
+			}
+		}
+	}
+	if r.op.Instance == "" {
+		return nil
+	}
+	stamp, err := r.stamp(&in)
+	if err != nil {
+		return err
+	}
+	return r.changeDomain(ctx, in.Host, func(h hypervisor.Host) error {
+		if err := h.SetStamp(ctx, in.UUID, stamp); areOverlaid || !errors.Is(err, hypervisor.ErrNotFound) {
+			return err
+		}
+		return nil
+	})
+}
+
+// readBase returns the file of a part that is a base, if it still holds its snapshot. near is the host that reads a
+// shared pool.
+func (r *Runner) readBase(
+	ctx context.Context, s *state.DiskSnapshot, p state.SnapshotPart, near disk.Ref,
+) (at disk.Ref, v hypervisor.Volume, err error) {
+	if at = disk.At(s.Host, p.Pool, p.Disk.Path); p.Pool.Shared {
+		at.Host = near.Host
+	}
+	h, err := r.storageHostFor(ctx, at.Host, at.Pool)
+	if err == nil {
+		v, err = at.Get(ctx, h)
+	}
+	if err == nil {
+		err = disk.CheckSeal(ctx, h, at, p.Seal)
+	}
+	switch {
+	case errors.Is(err, hypervisor.ErrNotFound):
+		err = fmt.Errorf("%w: the file of %s is gone: %w", ErrInvalid, s.Address, err)
+	case errors.Is(err, disk.ErrUnsealed):
+		err = fmt.Errorf("%w: %s was deleted: %w", ErrInvalid, s.Address, err)
+	}
+	return at, v, err
+}
+
+// overlayBase creates a disk of at least some size as an overlay on a base.
+func (r *Runner) overlayBase(
+	ctx context.Context, s *state.DiskSnapshot, p state.SnapshotPart, at disk.Ref, bytes int64,
+) error {
+	base, v, err := r.readBase(ctx, s, p, at)
+	if err != nil {
+		return err
+	}
+	for below := v; disk.StandsOnBase(below); {
+		file := below.BackingPath
+		if below, err = r.readFile(ctx, base.Backing(below)); errors.Is(err, hypervisor.ErrNotFound) {
+			return fmt.Errorf("%w: %s stands on %s, which is gone", ErrInvalid, s.Address, file)
+		} else if err != nil {
+			return err
+		}
+	}
+	return r.createDisk(ctx, at, p.Disk.Format, max(bytes, v.Bytes),
+		Image{Path: base.Path(), Format: p.Disk.Format, Bytes: v.Bytes})
+}
