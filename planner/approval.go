@@ -297,8 +297,8 @@ func countsAgainstCap(ch *plan.Change) bool {
 		return false
 	}
 	switch ch.Action {
-	case plan.ActCreate, plan.ActAdopt, plan.ActContinue, plan.ActUpload, plan.ActStart, plan.ActResume, plan.ActCopyShelvedImages, plan.ActPlaceReplica,
-		plan.ActCheckReady:
+	case plan.ActCreate, plan.ActAdopt, plan.ActContinue, plan.ActUpload, plan.ActStart, plan.ActResume,
+		plan.ActCopyShelvedImages, plan.ActPlaceReplica, plan.ActCheckReady, plan.ActMoveSnapshot:
 		return false
 	case plan.ActMigrateLive, plan.ActMigrateCold:
 		serves := ch.Reason.Code == plan.ReasonHostDrain || ch.Reason.Code == plan.ReasonHop || ch.Reason.Code == plan.ReasonMakeRoom

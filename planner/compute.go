@@ -159,6 +159,7 @@ func runPhases(given *input.Given) (*plan.Plan, findings) {
 
 	// Order the jobs and complete the plan.
 	withheld := orderJobs(given, hosts, picker, volumes, out)
+	snapshot.Move(given, hosts, future, out)
 	relocate.WarnPaused(out, found)
 	port.WarnMTUs(given, out)
 	port.WarnMacvtaps(given, out)

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/order"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
+	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/plan"
 )
@@ -29,6 +30,7 @@ func planEvacuation(given *input.Given) *plan.Plan {
 	relocate.Run(relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out),
 		inplace.NewUpdater(given, d.hosts, d.picker, d.future, d.volumes, d.out), found, nil)
 	order.Jobs(given, d.hosts, d.picker, d.out)
+	snapshot.Move(given, d.hosts, d.future, d.out)
 	relocate.WarnQEMUUsers(given, d.hosts, d.out)
 	images.ShowUploads(given, d.hosts, d.out)
 	return finishPlan(given, d.hosts, d.picker, d.future, d.out)

@@ -27,7 +27,7 @@ func touchedBy(st state.State, ask *plan.Ask) []spec.Address {
 	named := ask.Instance
 	withHostOf := func(guest spec.Address) []spec.Address { return append(st.HostsAmong([]spec.Address{guest}), named) }
 	switch ask.Action {
-	case plan.AskUndelete, plan.AskScanBackups:
+	case plan.AskUndelete, plan.AskScanBackups, plan.AskMoveSnapshot:
 		return nil
 	case plan.AskDiscard:
 		if s, ok := st.Snapshots.Get(string(named)); ok {

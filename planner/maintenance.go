@@ -20,6 +20,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/pending"
 	"github.com/novaplan/novaplan/planner/internal/relocate"
 	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/survey"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/observed"
@@ -55,6 +56,7 @@ func planMaintenance(given *input.Given) *plan.Plan {
 		relocate.NewMover(given, d.holds, d.hosts, d.picker, d.future, d.out), d.out)
 	survey.PutBackFiles(given, d.holds, d.hosts, d.out)
 	order.Jobs(given, d.hosts, d.picker, d.out)
+	snapshot.Move(given, d.hosts, d.future, d.out)
 	relocate.WarnQEMUUsers(given, d.hosts, d.out)
 	return finishPlan(given, d.hosts, d.picker, d.future, d.out)
 }

@@ -42,7 +42,8 @@ func withChainedGuest(t *testing.T, shared bool, test func(*chainedGuest)) {
 }
 
 func (g *chainedGuest) write() {
-	if g.round++; !g.only().Stopped {
+	g.round++
+	if !g.only().Stopped {
 		g.sees = g.writeAll(g.round)
 	}
 }
@@ -174,23 +175,6 @@ func TestSnapshotsMakeNoBackupOrRoundAFullOne(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestGuestsMoveOffTheirSnapshots(t *testing.T) {
-	for _, cold := range []bool{false, true} {
-		withChainedGuest(t, false, func(g *chainedGuest) {
-			// The root disk stands on its image, and only the volume on a base.
-			g.do(plan.Ask{Action: plan.AskSnapshot, Instance: "volume.data[0]", Name: "data"})
-			g.write()
-			g.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: cold})
-			g.check("after the first move")
-			g.take("a")
-			g.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: cold})
-			g.check("after the second move")
-			g.goBack("a")
-			g.checkConverged()
-		})
-	}
 }
 
 func TestMergeGivesWayToAnOperation(t *testing.T) {

@@ -106,7 +106,7 @@ func TestInterruptedSnapshotReleasesItsGuest(t *testing.T) {
 	for _, fault := range []sim.Fault{
 		{Kind: sim.Delay, Method: "SnapshotDisks"}, {Kind: sim.Drop, Method: "Thaw", Times: 100},
 		{Kind: sim.Lose, Method: "SnapshotDisks"}, {Kind: sim.Fail, Method: "SnapshotDisks"},
-		{Kind: sim.Drop, Method: "ResumeDomain"}, {Kind: sim.Fail, Method: "ChecksumFile"},
+		{Kind: sim.Drop, Method: "ResumeDomain"}, {Kind: sim.Fail, Method: "CreateVolume"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newPoolFleet(t, "none", []string{"rbd", "own"})

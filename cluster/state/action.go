@@ -57,6 +57,10 @@ const (
 	// has goes from From to To, which may be the same host.
 	MoveDisks Action = "move-disks"
 
+	// MoveSnapshot copies the snapshot of Operation.Move to the pools of its guest or volume, or to those of the same names
+	// on To if that is Named. Its old files then go to the trash.
+	MoveSnapshot Action = "move-snapshot"
+
 	// CopyShelvedImages copies the images of a shelved instance from From to To, or only verifies them if these are
 	// the same host. Its images on any other host then go to the trash. Despite its stored name, it has nothing to do
 	// with a [Replica].

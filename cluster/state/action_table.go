@@ -127,6 +127,9 @@ var actionTable = []actionRow{
 	{MoveDisks, redefines, !rolling, checksDisks, "moving disks", []variantRow{
 		{plain, "move-disks", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
+	{MoveSnapshot, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
+		{plain, "move-snapshot", levelDefaults, LaneCopy, GuestUntouched, DefinitionKept, ReadyUnchecked},
+	}},
 	{PlaceReplica, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
 		{plain, "place-replica", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},

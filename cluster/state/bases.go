@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -34,7 +35,7 @@ func OwnerOfFile(file string) string {
 func (p SnapshotPart) IsBase() bool { return p.Seal != "" }
 
 // Key returns a name that only this snapshot of the disk ever has. A base is used again after a merge, but no seal.
-func (p SnapshotPart) Key() string { return cmp.Or(p.Seal, path.Base(p.Disk.Path)) }
+func (p SnapshotPart) Key() string { return cmp.Or(p.First, p.Seal, path.Base(p.Disk.Path)) }
 
 // Returns reports whether a disk of an owner can go back to the part without a copy, as an overlay in a pool of a host.
 func (p SnapshotPart) Returns(s *DiskSnapshot, owner string, host spec.Address, pool Pool) bool {
@@ -65,6 +66,26 @@ func (st State) Bases() iter.Seq[HostedDisk] {
 			}
 		}
 	}
+}
+
+// Lineage returns what a disk's file has in common with its bases in the same pool, or "" if it can have none. The names
+// of those files begin with their owner and the first letter of their role.
+func (d HostedDisk) Lineage() string {
+	owner := OwnerOfFile(d.Disk.Path)
+	if owner == "" {
+		return ""
+	}
+	rest := path.Base(d.Disk.Path)[len("np-"+owner):]
+	return PoolKey(d.Host, d.Pool) + owner + rest[:min(2, len(rest))]
+}
+
+// BasesByLineage returns the paths of each disk's bases, on any branch.
+func (st State) BasesByLineage() map[string][]string {
+	all := map[string][]string{}
+	for base := range st.Bases() {
+		all[base.Lineage()] = append(all[base.Lineage()], base.Disk.Path)
+	}
+	return all
 }
 
 // BaseAmong returns the path of a base that is one of some disks, or "". No name of a base is used for another file.
@@ -101,6 +122,9 @@ func (st State) OwnersOf(op *Operation) (all []string) {
 	}
 	if op.Volume != nil {
 		all = append(all, op.Volume.UUID)
+	}
+	if op.Move != nil {
+		addSnapshot(op.Move.Snapshot)
 	}
 	if s := op.SourceSnapshot(); s != nil && s.Disk.Path != "" {
 		addSnapshot(s)
@@ -180,10 +204,9 @@ func (st State) VolumeIn(file string) *Volume {
 	return nil
 }
 
-// IsSameAs reports whether two descriptions with bases are of one snapshot. Merges change its files, but not its seals.
+// IsSameAs reports whether two descriptions are of one snapshot. Merges and moves change its files, but not its keys.
 func (s *DiskSnapshot) IsSameAs(other *DiskSnapshot) bool {
-	return slices.ContainsFunc(s.Parts, SnapshotPart.IsBase) &&
-		slices.EqualFunc(s.Parts, other.Parts, func(a, b SnapshotPart) bool { return a.Seal == b.Seal })
+	return slices.EqualFunc(s.AllParts(), other.AllParts(), func(a, b SnapshotPart) bool { return a.Key() == b.Key() })
 }
 
 // TakesOverlays reports whether the guest's disks can go on in overlays. The owner of an adopted guest may count on the
@@ -222,4 +245,18 @@ func (st State) GoesBackTo(op *Operation, p SnapshotPart) bool {
 		return (d.IsVolume() || d.Name == p.Of.Name) &&
 			p.Returns(s, cmp.Or(d.Volume.UUID, in.UUID), cmp.Or(op.To, in.Host), in.PoolOf(d.Disk))
 	})
+}
+
+// StepUnanswered is committed by an Attach whose call may still take effect.
+const StepUnanswered = "unanswered"
+
+// MayBeAttachedLate reports whether a guest may yet get the present file of a volume that it was to have. That file must
+// not become a base.
+func (st State) MayBeAttachedLate(v *Volume) bool {
+	for _, op := range st.Operations.All() {
+		if op.Action == Attach && op.Volume.Path == v.Path && op.hasStep(StepUnanswered) && st.Time.Sub(op.Ended) < time.Hour {
+			return true
+		}
+	}
+	return false
 }

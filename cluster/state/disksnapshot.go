@@ -40,6 +40,9 @@ type DiskSnapshot struct {
 	// Checksum, if set, is that of the file, and Digest only names it in caches; see PieceDigestPrefix.
 	Checksum string `json:"checksum,omitempty"`
 
+	// FirstFile is the SnapshotPart.First of a snapshot without Parts.
+	FirstFile string `json:"first_file,omitempty"`
+
 	// Message is the reason that was given for taking it.
 	Message string `json:"message,omitempty"`
 	// Only names the disks of an AllDisks snapshot for which fewer were asked, separated by commas.

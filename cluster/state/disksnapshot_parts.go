@@ -33,6 +33,8 @@ type SnapshotPart struct {
 	// Seal is the token of the seal beside a base, and Used the bytes that the base takes; see IsBase.
 	Seal string `json:"seal,omitempty"`
 	Used int64  `json:"used,omitempty"`
+	// First is the Key that a copy had before it was moved.
+	First string `json:"first,omitempty"`
 	// Overlay is the file in which the disk goes on. Only the command that records the snapshot has it.
 	Overlay string `json:"overlay,omitempty"`
 }
@@ -84,9 +86,21 @@ func (s *DiskSnapshot) AllParts() []SnapshotPart {
 	if !s.IsImage() {
 		return s.Parts
 	}
-	return []SnapshotPart{{Pool: s.Pool, Disk: s.Disk, Image: newVolumeImage(s.Image()), Of: BackupDisk{
+	return []SnapshotPart{{Pool: s.Pool, Disk: s.Disk, First: s.FirstFile, Image: newVolumeImage(s.Image()), Of: BackupDisk{
 		Name: "root", Path: s.Disk.Path, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes, Digest: cmp.Or(s.Checksum, s.Digest),
 	}}}
+}
+
+// WithParts returns the snapshot with other AllParts, of which the local ones are on a host.
+func (s DiskSnapshot) WithParts(host spec.Address, parts []SnapshotPart) *DiskSnapshot {
+	labelled := parts[max(0, slices.IndexFunc(parts, func(p SnapshotPart) bool { return !p.Pool.Shared }))]
+	s.Host, s.Pool, s.Disk, s.FileBytes = host, labelled.Pool, labelled.Disk, labelled.Of.FileBytes
+	if len(s.Parts) == 0 {
+		s.Checksum, s.FirstFile = labelled.Of.Digest, labelled.First
+	} else {
+		s.Parts = parts
+	}
+	return &s
 }
 
 // Part returns the disk with a name, which may be "" if there is only one.

@@ -133,6 +133,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	t.mergeInstance(op.Instance, found)
 	t.recordRoot(op, found)
 	t.recordSnapshot(op, c.Snapshot)
+	t.recordSnapshotMove(op, c.Snapshot)
 	if op.Action == Shelve {
 		t.recordShelve(op, c.Images)
 	} else if op.Action == CopyShelvedImages {
@@ -466,6 +467,8 @@ func (t *transition) describeOperation(op *Operation) string {
 		return "restore"
 	case op.Action == TendBackups:
 		return string(op.Kind) + " of backups"
+	case op.Action == MoveSnapshot:
+		return fmt.Sprintf("move %s -> %s", op.From, op.To)
 	case op.Action == CacheImage:
 		return "cache " + op.Image.Short()
 	case op.Kind == Rebuilt && len(op.Swaps) > 0 && t.Level >= levelDrift: // It may undo a restore or a failover.

@@ -125,7 +125,7 @@ type Operation struct {
 	// Barrier is the subject of that action. It is no block's address, and says which stack owns the operation.
 	Barrier spec.Address `json:"barrier,omitempty"`
 
-	// Named is set on a migration whose destination somebody has named, so that no other is tried.
+	// Named is set on a migration or a move of a snapshot whose destination somebody has named, so that no other is tried.
 	Named bool `json:"named,omitempty"`
 
 	// CutsPower is set if a client of Nova's or EC2's API has asked for the operation. Such clients expect that a guest
@@ -184,6 +184,8 @@ type Operation struct {
 	Image spec.Address `json:"image,omitempty"`
 	// Snapshot is what the operation creates, if it IsSnapshot.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
+	// Move is set for a MoveSnapshot.
+	Move *SnapshotMove `json:"move,omitempty"`
 	// Backup is set for the kinds of operation that make, restore or tend backups in a store.
 	Backup *BackupJob `json:"backup,omitempty"`
 	// Volume is the resulting volume of a volume action.
@@ -246,6 +248,9 @@ func (o *Operation) Subject() spec.Address {
 	}
 	if o.Backup != nil {
 		return o.Backup.Subject
+	}
+	if o.Move != nil {
+		return o.Move.Snapshot.Address
 	}
 	return cmp.Or(o.To, o.From, o.Barrier)
 }

@@ -23,7 +23,7 @@ func (t *transition) start(c *Start) *Refusal {
 		return t.passBarrier(*op)
 	}
 	if op.Phase == Pending {
-		op = t.withCurrentHost(t.withCurrentSize(t.withCurrentSource(op)))
+		op = t.withCurrentHome(t.withCurrentHost(t.withCurrentSize(t.withCurrentSource(op))))
 	}
 	next := *op
 	next.Epoch = c.Epoch
@@ -136,6 +136,7 @@ func (t *transition) checkStart(op *Operation) *Refusal {
 		t.checkTarget,
 		t.checkResizeCapacity,
 		t.checkRescue,
+		t.checkSnapshotMove,
 		t.checkStoring,
 		t.checkBackupLimit,
 		t.checkBackupJob,

@@ -40,7 +40,11 @@ func (st State) Holders() func(*Trash) spec.Address {
 		}
 	}
 	for op := range st.Open() {
-		if s := op.SourceSnapshot(); s != nil {
+		s := op.SourceSnapshot()
+		if op.Move != nil && op.Phase != Pending {
+			s = op.Move.Snapshot
+		}
+		if s != nil {
 			for _, p := range s.AllParts() {
 				note(op.Subject(), s.Host, p.Pool, []Disk{p.Disk})
 			}

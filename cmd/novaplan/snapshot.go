@@ -26,14 +26,14 @@ To go back to a snapshot, use novaplan restore -snapshot. Snapshots stay in the 
 use novaplan backup for a copy that survives the loss of that pool.` + namesHelp + `
 A guest that has the name of a subcommand needs its address, such as instance.list.`
 
-// newSnapshot returns the command that creates, lists and deletes snapshots.
+// newSnapshot returns the command that creates, lists, moves and deletes snapshots.
 func newSnapshot(c *cli.Context) *cobra.Command {
 	var name string
 	var allDisks bool
 	var disks []string
 	var cmd *cobra.Command
 	cmd = newOneOff(c, "snapshot ADDRESS...",
-		"Take snapshots of guests or volumes, or list and delete snapshots",
+		"Take snapshots of guests or volumes, or list, move and delete snapshots",
 		func(ask *wire.Ask) {
 			ask.Name, ask.Disk = name, strings.Join(disks, ",")
 			ask.AllDisks = allDisks && disks == nil &&
@@ -49,7 +49,7 @@ func newSnapshot(c *cli.Context) *cobra.Command {
 	cmd.Flags().StringArrayVar(&disks, "disk", nil, "take only this `DISK`, such as root or volume.data; may be repeated")
 	cmd.Flags().BoolVar(&allDisks, "all-disks", true,
 		"take all disks; with =false, copy only the root disk, into an image that cloud clients see")
-	cmd.AddCommand(newSnapshotList(c), newSnapshotDelete(c))
+	cmd.AddCommand(newSnapshotList(c), newSnapshotMove(c), newSnapshotDelete(c))
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, given []string) error {
 		if len(disks) > 0 && cmd.Flags().Changed("all-disks") {
@@ -91,11 +91,35 @@ func newSnapshotDelete(c *cli.Context) *cobra.Command {
 has a block in the spec, remove the block and apply instead.`,
 		Example: "  novaplan snapshot delete before_upgrade",
 		Args:    cli.SomeArgs("the name of a snapshot; `novaplan snapshot list` shows them"),
-		RunE:    func(cmd *cobra.Command, args []string) error { return deleteSnapshots(c, cmd, &flags, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			flags.AutoApprove = true
+			return askOfSnapshots(c, cmd, &flags, wire.Ask{Action: "discard"}, args)
+		},
 	}
 	addLoaderFlags(cmd, &flags.Loader)
 	addRecordedFlags(cmd, &flags)
 	cli.HideFlags(cmd, "auto-approve")
+	return cmd
+}
+
+func newSnapshotMove(c *cli.Context) *cobra.Command {
+	var flags apply.Options
+	ask := wire.Ask{Action: "move-snapshot"}
+	cmd := &cobra.Command{
+		Use:   "move NAME...",
+		Short: "Bring snapshots to their guests, or to another host",
+		Long: `Move copies snapshots into the pools that their guests or volumes are in now, and deletes the old files.
+Going back to them then needs no copy. The guests are not touched.
+
+Snapshots follow their guests by themselves. This is for those that have stayed behind. Name all of a guest at
+once, so that they share their data.`,
+		Example: "  novaplan snapshot move before_upgrade\n  novaplan snapshot move -to kvm2 golden",
+		Args:    cli.SomeArgs("the name of a snapshot; `novaplan snapshot list` shows them"),
+		RunE:    func(cmd *cobra.Command, args []string) error { return askOfSnapshots(c, cmd, &flags, ask, args) },
+	}
+	cmd.Flags().StringVar(&ask.Host, "to", "", "move them to the same pools on this `HOST`")
+	addLoaderFlags(cmd, &flags.Loader)
+	addRecordedFlags(cmd, &flags)
 	return cmd
 }
 
@@ -120,14 +144,15 @@ func listSnapshots(c *cli.Context, cmd *cobra.Command, asJSON bool) error {
 	return render.Snapshots(c.Out, c.Err, s, layout)
 }
 
-func deleteSnapshots(c *cli.Context, cmd *cobra.Command, flags *apply.Options, names []string) error {
-	flags.AutoApprove = true
+// askOfSnapshots asks the same of each snapshot that is named.
+func askOfSnapshots(c *cli.Context, cmd *cobra.Command, flags *apply.Options, ask wire.Ask, names []string) error {
 	for _, name := range names {
 		address, err := spec.ParseAddress(cli.RequoteKey(name))
 		if err != nil || address.Kind() != "snapshot" {
 			address = spec.NewAddress("snapshot", name)
 		}
-		flags.Asks = append(flags.Asks, wire.Ask{Action: "discard", Instance: string(address)})
+		ask.Instance = string(address)
+		flags.Asks = append(flags.Asks, ask)
 		c.Guests = append(c.Guests, string(address))
 	}
 	return runRecorded(c, cmd, ".", wire.From{}, flags, "snapshot")

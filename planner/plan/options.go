@@ -167,6 +167,8 @@ const (
 	AskRevert   AskAction = "revert"
 	AskSnapshot AskAction = "snapshot"
 	AskDiscard  AskAction = "discard"
+	// AskMoveSnapshot brings a snapshot to the disks that it was taken of, or to Host.
+	AskMoveSnapshot AskAction = "move-snapshot"
 
 	// AskBackup makes a backup now, where the instance's backup block says. AskRestore brings one back.
 	AskBackup  AskAction = "backup"
@@ -182,7 +184,7 @@ const (
 // AskActions lists all one-off commands.
 var AskActions = []AskAction{
 	AskReboot, AskMigrate, AskRebuild, AskUndelete, AskConfirm, AskRevert, AskSnapshot, AskDiscard,
-	AskBackup, AskRestore, AskVerifyBackup, AskDiscardBackup, AskScanBackups, AskStart, AskStop,
+	AskBackup, AskRestore, AskVerifyBackup, AskDiscardBackup, AskScanBackups, AskStart, AskStop, AskMoveSnapshot,
 }
 
 // ScannedFolder is the address of an AskScanBackups for a folder.

@@ -45,6 +45,7 @@ const (
 	ReasonApproved       = "approved"         // decided before, not finished yet
 	ReasonFirstUse       = "first-use"        // a pool lacks an image that is needed
 	ReasonSnapshot       = "snapshot"         // the block of a snapshot is new
+	ReasonFollows        = "follows"          // the disks that a snapshot was taken of are moved
 	ReasonBackup         = "backup-due"       // the last backup is older than the instance's block says
 	ReasonWindow         = "window-over"      // a resize was not confirmed in time
 	ReasonVolume         = "volume-changed"   // a volume is attached, detached or grown
@@ -154,6 +155,7 @@ const (
 	CodeNotInSpec       = "not-in-spec"       // an instance that should come back has no block
 	CodeNoImage         = "no-image"          // the snapshot that it is to be built from isn't there
 	CodeInSpec          = "in-spec"           // it can't be removed while the spec has its block
+	CodeStaysBehind     = "stays-behind"      // a snapshot doesn't move
 	CodeHoldsSnapshots  = "holds-snapshots"   // a host left the spec with snapshots on it that are wanted
 	CodeVolume          = "volume"            // a volume can't be as it is wanted, or not yet
 	CodeImageNewer      = "image-newer"       // an image has newer content than its instances

@@ -53,3 +53,16 @@ func replaceBacking(h qcow2.Header, head []byte, from, to string) error {
 	copy(head[at:], to)
 	return nil
 }
+
+// WithoutMarks streams a qcow2 file whose header says that its bitmaps are invalid. QEMU then ignores them.
+func WithoutMarks(r io.Reader) (io.Reader, error) {
+	const lastAutoclearByte = 95
+	head := make([]byte, qcow2.HeaderBytes)
+	if _, err := io.ReadFull(r, head); err != nil {
+		return nil, fmt.Errorf("qcow2 header: %w", err)
+	}
+	if h, err := qcow2.Parse(head); err == nil && h.AutoclearFeatures&1 != 0 {
+		head[lastAutoclearByte] &^= 1
+	}
+	return io.MultiReader(bytes.NewReader(head), r), nil
+}

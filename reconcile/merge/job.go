@@ -120,7 +120,8 @@ func (j *job) survey(ctx context.Context) error {
 // list reads the owner's files through a host, which is to do the merge.
 func (j *job) list(ctx context.Context, host spec.Address) (err error) {
 	j.base = disk.At(host, j.trash.Pool, j.trash.Disks[0].Path)
-	if j.h, err = j.StorageHost(ctx, host, j.base.Pool); err != nil {
+	j.h, err = j.StorageHost(ctx, host, j.base.Pool)
+	if err != nil {
 		return err
 	}
 	j.files, err = j.h.SelectVolumes(ctx, j.base.Pool, func(name string) bool { return state.OwnerOfFile(name) == j.owner })
@@ -329,7 +330,8 @@ func (j *job) switchOver(ctx context.Context) error {
 	j.fleet.Approving.Lock()
 	err = j.note(ctx, note)
 	j.fleet.Approving.Unlock()
-	if j.isRecorded = err == nil; err != nil || j.seal != "" || j.guest == nil {
+	j.isRecorded = err == nil
+	if err != nil || j.seal != "" || j.guest == nil {
 		return err
 	}
 	// An operation would only begin this again, so it waits.

@@ -16,7 +16,7 @@ import (
 func (r *Runner) hostToCreate(ctx context.Context, at disk.Ref) (hypervisor.Host, error) {
 	isRecorded := func(l state.Layer) bool { return l.Top == at.Path() }
 	if !r.journal().IsDisk(at) && !isLayer(at.Name) &&
-		!(disk.IsOverlayName(at.Name) && slices.ContainsFunc(r.guest().RecordedLayers(r.inst.Disks), isRecorded)) {
+		!(r.inst != nil && disk.IsOverlayName(at.Name) && slices.ContainsFunc(r.guest().RecordedLayers(r.inst.Disks), isRecorded)) {
 		if _, made := r.journal().EntryOf(at); !made {
 			return nil, fmt.Errorf("%w: the journal of %s has no entry for %s", ErrInvalid, r.op.ID, at.Path())
 		}

@@ -41,7 +41,10 @@ func (e deletionError) Unwrap() error {
 // config drive among the files there is no fence; see late_deletion.go.
 func (r *Runner) retire(ctx context.Context, files []journal.File) error {
 	if r.inst == nil {
-		r.inst = journal.LoneVolume(r.op)
+		r.inst = &state.Instance{Address: r.op.Subject(), UUID: r.copierUUID(), Host: r.op.To}
+		if r.op.Volume != nil {
+			r.inst = journal.LoneVolume(r.op)
+		}
 		defer func() { r.inst = nil }()
 	}
 	if slices.ContainsFunc(files, r.isReusable) {

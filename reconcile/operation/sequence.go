@@ -69,6 +69,7 @@ func Steps() []Sequence {
 		{state.RecreateDomain, "", !ontoReplica, recreateDomainSteps(),
 			Rules{Binding: binds("start"), Result: workingCopy}},
 		{state.DeliverKey, "", !ontoReplica, deliverKeySteps(), Rules{}},
+		{state.MoveSnapshot, "", !ontoReplica, moveSnapshotSteps(), Rules{CommitsUndo: true}},
 		{state.PutBack, "", !ontoReplica, putBackSteps(), Rules{}},
 		{state.PlaceReplica, "", !ontoReplica, placeReplicaSteps(), Rules{NeedsNoDisks: true}},
 		{state.CacheImage, "", !ontoReplica, cacheSteps(), Rules{}},

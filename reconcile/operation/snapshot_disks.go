@@ -226,10 +226,7 @@ func verifyParts(ctx context.Context, r *Runner) error {
 			taken.Of.Digest, taken.Of.FileBytes = read.Digest, read.FileBytes
 		}
 		s.Parts = append(s.Parts, taken)
-		if len(s.Parts) == 1 || s.Pool.Shared && !taken.Pool.Shared {
-			s.Pool, s.Disk, s.FileBytes = taken.Pool, taken.Disk, taken.Of.FileBytes
-		}
 	}
-	r.snapshot = s
+	r.snapshot = s.WithParts(r.inst.Host, s.Parts)
 	return r.noteGuest(ctx)
 }

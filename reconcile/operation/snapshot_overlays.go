@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // An overlay begins as a layer over its disk, which an undo merges like any other. It becomes the disk in the command
@@ -174,14 +175,20 @@ func (r *Runner) overlayBase(
 	if err != nil {
 		return err
 	}
-	for below := v; disk.StandsOnBase(below); {
-		file := below.BackingPath
-		if below, err = r.readFile(ctx, base.Backing(below)); errors.Is(err, hypervisor.ErrNotFound) {
-			return fmt.Errorf("%w: %s stands on %s, which is gone", ErrInvalid, s.Address, file)
-		} else if err != nil {
-			return err
-		}
+	if err := r.checkChain(ctx, s.Address, base, v); err != nil {
+		return err
 	}
 	return r.createDisk(ctx, at, p.Disk.Format, max(bytes, v.Bytes),
 		Image{Path: base.Path(), Format: p.Disk.Format, Bytes: v.Bytes})
+}
+
+// checkChain fails if one of the bases is missing that the file v of a snapshot stands on.
+func (r *Runner) checkChain(ctx context.Context, snapshot spec.Address, at disk.Ref, v hypervisor.Volume) (err error) {
+	for err == nil && disk.StandsOnBase(v) {
+		file := v.BackingPath
+		if v, err = r.readFile(ctx, at.Backing(v)); errors.Is(err, hypervisor.ErrNotFound) {
+			return fmt.Errorf("%w: %s stands on %s, which is gone", ErrInvalid, snapshot, file)
+		}
+	}
+	return err
 }

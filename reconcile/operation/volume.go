@@ -198,6 +198,11 @@ func plugVolume(ctx context.Context, r *Runner) error {
 		return err
 	}
 	err = h.AttachDisk(ctx, r.inst.UUID, disks[i])
+	if r.resumed || errors.Is(err, hypervisor.ErrUnknown) {
+		if err := r.commitOnce(ctx, state.StepUnanswered); err != nil {
+			return err
+		}
+	}
 	if errors.Is(err, hypervisor.ErrExists) || errors.Is(err, hypervisor.ErrState) {
 		return nil
 	}

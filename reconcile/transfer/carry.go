@@ -52,10 +52,16 @@ func (t *transfer) carry(ctx context.Context, files []File, i int, to disk.Ref) 
 
 // rebase returns the filter that gives an overlay the target's name of its backing image, or nil if none is needed.
 func (t *transfer) rebase(f File) func(io.Reader) (io.Reader, error) {
-	if f.BackingPath == "" || f.BackingPath == t.Backing {
+	if f.BackingPath == "" || f.BackingPath == t.Backing && !t.DropsMarks {
 		return nil
 	}
-	return func(file io.Reader) (io.Reader, error) { return disk.Rebase(file, f.BackingPath, t.Backing) }
+	return func(file io.Reader) (io.Reader, error) {
+		rebased, err := disk.Rebase(file, f.BackingPath, t.Backing)
+		if err != nil || !t.DropsMarks {
+			return rebased, err
+		}
+		return disk.WithoutMarks(rebased)
+	}
 }
 
 func (t *transfer) send(ctx context.Context, f File, to disk.Ref, label string) (err error) {

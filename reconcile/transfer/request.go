@@ -23,6 +23,8 @@ type Request struct {
 	// Backing is the path of the source's backing image in the target's pool. With it, an exact copy of an overlay stays
 	// an overlay. Without it, the backing files are merged into the copy.
 	Backing string
+	// DropsMarks makes the marks of backups invalid in an exact copy of an overlay.
+	DropsMarks bool
 	// Small is set for a config drive.
 	Small bool
 }

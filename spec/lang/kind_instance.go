@@ -204,7 +204,7 @@ var instanceTable = (&table[spec.Instance]{
 			configDriveTable, nil,
 			func(i *spec.Instance) { i.ConfigDrive = spec.ConfigDrive{} },
 			func(_ *arg, i *spec.Instance, _ string, d spec.ConfigDrive) { i.ConfigDrive = d }),
-		nestBackup("schedules backups, or snapshots of the root disk; it overrides [the stack's block](#backup)",
+		nestBackup("schedules backups, or snapshots; it overrides [the stack's block](#backup)",
 			func(i *spec.Instance) **spec.Backup { return &i.Backup }),
 		replicaBlock,
 		nestBlock(blockInfo{name: "resize", max: 1, doc: "sets whether a resize needs confirmation"},

@@ -269,6 +269,9 @@ type DiskSnapshot struct {
 	Rotated bool   `json:"rotated,omitempty"` // newer backups will replace it
 	Shared  bool   `json:"shared,omitempty"`  // all of it is in shared pools
 
+	// LeftBehind is set if it lies elsewhere than the disks that it was taken of, so that going back copies it.
+	LeftBehind bool `json:"left_behind,omitempty"`
+
 	Message string `json:"message,omitempty"` // the reason that was given for taking it
 	// UsedBytes is the room that its files take. It is 0 for what lies inside a Ceph volume, and may be for older ones.
 	UsedBytes int64 `json:"used_bytes,omitempty"`

@@ -81,7 +81,7 @@ func checkAskFields(ask wire.Ask) error {
 		{"despite_lock", ask.DespiteLock, []plan.AskAction{plan.AskStop}},
 		{"all_disks", ask.AllDisks, []plan.AskAction{plan.AskSnapshot}},
 		{"cold", ask.Cold, []plan.AskAction{plan.AskMigrate}},
-		{"host", ask.Host != "" && ask.From == "", []plan.AskAction{plan.AskMigrate, plan.AskScanBackups}},
+		{"host", ask.Host != "" && ask.From == "", []plan.AskAction{plan.AskMigrate, plan.AskScanBackups, plan.AskMoveSnapshot}},
 		{"name", ask.Name != "", []plan.AskAction{
 			plan.AskSnapshot, plan.AskRevert, plan.AskRestore, plan.AskScanBackups,
 		}},

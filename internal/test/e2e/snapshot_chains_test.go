@@ -40,8 +40,8 @@ instance "db" {
 `
 
 const (
-	chainedDB  = "instance.db"
-	firstBlock = 64 << 20 // beyond what the guest writes by itself
+	chainedDB    = "instance.db"
+	firstBlock   = 64 << 20 // beyond what the guest writes by itself
 	patternBytes = 64 << 10
 )
 
@@ -187,6 +187,13 @@ func (c *chainTrial) goBack(name string, kills bool) {
 	}
 }
 
+func (c *chainTrial) goBackInstantly(name string) {
+	if r := c.run("restore", chainedDB, "-snapshot", name, "-auto-approve").ok(); !strings.Contains(r.stdout, "nothing is copied") {
+		c.t.Errorf("going back says:\n%s", r.stdout)
+	}
+	c.sees = c.holds[name]
+}
+
 func (c *chainTrial) drop(name string, kills bool) {
 	c.run("snapshot", "delete", name).ok()
 	delete(c.holds, name)
@@ -266,6 +273,7 @@ func TestSnapshotChains(t *testing.T) {
 		take, drop("s4"), (*chainTrial).backUpChanges,
 		take, take, func(c *chainTrial) { c.goBack("s5", false) },
 		func(c *chainTrial) { c.run("migrate", chainedDB, "-auto-approve").ok() },
+		func(c *chainTrial) { c.goBackInstantly("s6") },
 	} {
 		c.step(deed)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// churnSnapshots takes, restores or deletes a snapshot. It prefers the guests that have some, so that chains grow and
+// churnSnapshots takes, restores, moves or deletes a snapshot. It prefers the guests that have some, so that chains grow and
 // branch.
 func (s *simulation) churnSnapshots() {
 	st := s.newestRecord()
@@ -27,7 +27,15 @@ func (s *simulation) churnSnapshots() {
 			Download: true, Disk: pick(s, one.Parts).Of.Name})
 	case n < 12:
 		s.inject(sim.Fault{Kind: sim.Break, Method: "FillBase", Times: 1})
-	case n < 17:
+	case n < 13 && one.Instance != "":
+		s.ask(plan.Ask{Action: plan.AskMigrate, Instance: one.Instance, Cold: s.random.IntN(2) == 0})
+	case n < 14:
+		ask := plan.Ask{Action: plan.AskMoveSnapshot, Instance: one.Address}
+		if !st.IsLeftBehind(one) {
+			ask.Host = pick(s, st.Desired.Spec.Hosts).Address
+		}
+		s.ask(ask)
+	case n < 18:
 		s.ask(plan.Ask{Action: plan.AskDiscard, Instance: one.Address})
 		fallthrough
 	default:

@@ -17,7 +17,7 @@ func TestBackupsAreMeasuredByEarlierOnes(t *testing.T) {
 		UUID: "u", Pool: state.Pool{Path: "rbd:vms"}, Disks: []state.Disk{{Role: "root", Path: "rbd:vms/a", Bytes: 4000}},
 	})
 	measure := func(action state.Action, kind state.Kind, job state.BackupJob) int64 {
-		m := meter{st, &observed.Fleet{}}
+		m := meter{st: st, seen: &observed.Fleet{}}
 		return m.cargoOf(&state.Operation{Action: action, Kind: kind, Instance: "instance.db", Backup: &job}).disks
 	}
 	parent := ""

@@ -29,8 +29,9 @@ func (c *cargo) addDisk(bytes int64) { c.disks, c.largest = c.disks+bytes, max(c
 
 // meter measures cargo by what disks and memory were seen to hold.
 type meter struct {
-	st   state.State
-	seen *observed.Fleet
+	st    state.State
+	seen  *observed.Fleet
+	bases map[string][]string // see state.State.BasesByLineage; without it, only the files of disks count
 }
 
 func (m meter) cargoOf(op *state.Operation) (c cargo) {
@@ -40,6 +41,11 @@ func (m meter) cargoOf(op *state.Operation) (c cargo) {
 			for _, image := range s.Images {
 				c.addDisk(cmp.Or(image.FileBytes, image.Disk.Bytes))
 			}
+		}
+	case op.Action == state.MoveSnapshot:
+		for _, n := range op.Move.Moving(op.To) {
+			part := op.Move.Snapshot.AllParts()[n]
+			c.addDisk(cmp.Or(part.UsedBytes(), part.Of.Bytes))
 		}
 	case op.Backup != nil && op.IsBackup():
 		return m.backupCargo(op)
@@ -95,7 +101,7 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 			layers = []int64{m.held(in.Host, in.PoolOf(d), d.Path, d.Bytes)}
 		case op.Kind == state.Live && slices.Contains(verdict.Preallocated, d.Path):
 			layers = []int64{d.Bytes}
-		case op.Action == state.Migrate && in.Found == nil: // The destination gets the image by itself.
+		case op.Action == state.Migrate && in.Found == nil && m.bases[in.Hosted(d).Lineage()] == nil: // The destination gets the image by itself.
 			layers = layers[:1]
 		}
 		var bytes int64
@@ -158,6 +164,9 @@ func (m meter) held(host spec.Address, pool state.Pool, path string, size int64)
 		written = h.Written
 	}
 	if writtenMiB, known := written[path]; known && pool.Traits().Thin {
+		for _, base := range m.bases[state.HostedDisk{Host: host, Pool: pool, Disk: state.Disk{Path: path}}.Lineage()] {
+			writtenMiB += written[base]
+		}
 		return min(writtenMiB*mib, size)
 	}
 	return size

@@ -29,7 +29,7 @@ const (
 func Plan(st state.State, seen *observed.Fleet, p *plan.Plan) {
 	t := newTimetable(st.Wanted(), len(p.Operations))
 	t.turns = newTurns(st)
-	sizes, copied := meter{st, seen}, map[string]int64{}
+	sizes, copied := meter{st, seen, st.BasesByLineage()}, map[string]int64{}
 	add := func(op *state.Operation) {
 		c := sizes.cargoOf(op)
 		if t.add(op, c); c.bytes() > 0 {

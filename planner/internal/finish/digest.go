@@ -164,6 +164,9 @@ func (w *hasher) operation(op *state.Operation) {
 		w.flag("only "+op.Snapshot.Only, op.Snapshot.Only != "")
 		w.flag("overlaid "+op.Snapshot.Overlaid, op.Snapshot.Overlaid != "")
 	}
+	if op.Move != nil {
+		w.text(fmt.Sprint(op.Subject(), op.Named, op.Move.Pools))
+	}
 	if op.Backup != nil {
 		w.backupJob(op.Backup, op.Kind)
 	}

@@ -1,7 +1,6 @@
 package input
 
 import (
-	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -37,21 +36,6 @@ func (g *Given) SnapshotsOf(instance spec.Address) []*state.DiskSnapshot {
 		}
 	}
 	return g.cache.snapshots[instance]
-}
-
-// CountBases returns how many bases a disk has in its pool, on any branch.
-func (g *Given) CountBases(d state.HostedDisk) int {
-	// The names of a disk's files begin with its owner, and the first letter of its role.
-	key := func(f state.HostedDisk) string {
-		return state.PoolKey(f.Host, f.Pool) + path.Base(f.Disk.Path)[:len("np-"+state.OwnerOfFile(f.Disk.Path))+2]
-	}
-	if g.cache.bases == nil {
-		g.cache.bases = map[string]int{}
-		for base := range g.State.Bases() {
-			g.cache.bases[key(base)]++
-		}
-	}
-	return g.cache.bases[key(d)]
 }
 
 // BackupsOf returns the backups of this life of an instance, the newest first.

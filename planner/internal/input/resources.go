@@ -209,3 +209,24 @@ func (g *Given) ImageOf(in *spec.Instance) *spec.Image {
 	}
 	return g.State.VolumeImage(boot).Requirements()
 }
+
+// BasesOf returns the paths of the bases that a disk has in its pool, on any branch.
+func (g *Given) BasesOf(d state.HostedDisk) []string {
+	if g.cache.bases == nil {
+		g.cache.bases = g.State.BasesByLineage()
+	}
+	return g.cache.bases[d.Lineage()]
+}
+
+// HeldMiB returns at most how much data a copy of a disk in a thin pool gets, from its own file and from its bases.
+func (g *Given) HeldMiB(d state.HostedDisk) int64 {
+	written := g.Observed.Written
+	if h := g.Observed.Hosts[d.Host]; h != nil && !d.Pool.Shared {
+		written = h.Written
+	}
+	own, below := written[d.Disk.Path], int64(0)
+	for _, base := range g.BasesOf(d) {
+		below += written[base]
+	}
+	return max(own, min(own+below, d.Disk.MiB()))
+}

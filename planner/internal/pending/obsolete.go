@@ -28,6 +28,9 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 	if op.Action == state.CheckReady {
 		return isCheckObsolete(given, op)
 	}
+	if op.Action == state.MoveSnapshot {
+		return !given.State.Exists(op.Subject()) || op.Named && isBadDestination(given, hosts, op.To, &spec.Instance{})
+	}
 	if op.Action == state.MoveDisks {
 		return isDiskMoveObsolete(given, hosts, op)
 	}

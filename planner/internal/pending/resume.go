@@ -90,6 +90,10 @@ func resumeOperation(
 		return j
 	}
 	out.Track(address, j)
+	if op.Action == state.MoveSnapshot {
+		j.From, j.To = -1, -1
+		return j
+	}
 	applyOutcome(given, future, out, j, shrink)
 	if op.Action == state.Adopt || op.Action == state.CopyShelvedImages ||
 		op.Action == state.PlaceReplica { // No guest arrives.

@@ -63,6 +63,11 @@ func listContents(
 			addTrash(s.Host, s.Pool, s.Address)
 		}
 	}
+	for op := range given.State.Open() {
+		if op.Action == state.MoveSnapshot && op.Phase != state.Pending && op.To != op.From {
+			addImage(op.To, state.Pool{}, op.Subject())
+		}
+	}
 	listCopies(given, hosts, addImage, addTrash)
 	listReplicas(given, out, byHost)
 	return byHost

@@ -152,8 +152,8 @@ func adviseOnImages(given *input.Given, h *fleet.Host, held []string) (advice []
 	}
 	if i := slices.IndexFunc(held, func(a string) bool { return spec.Address(a).Kind() == "snapshot" }); i >= 0 &&
 		!given.Options.Destroy {
-		advice = slices.Insert(advice, 0, fmt.Sprintf(`To keep a snapshot's data, first put the host back with `+
-			`mode = "drain", and apply a volume with snapshot = %s.`, held[i]))
+		advice = slices.Insert(advice, 0, fmt.Sprintf(`To keep a snapshot, first put the host back with `+
+			`mode = "drain", and run %s.`, advise.Command("snapshot move -to HOST %s", held[i])))
 	}
 	if isSilent(h) {
 		advice = slices.Insert(advice, 0, h.Name()+" doesn't answer, and nothing can be saved from it until it does.")

@@ -25,7 +25,7 @@ func (pk *Picker) Data(in *state.Instance) (data *placement.Data) {
 	}
 	for _, d := range in.Disks {
 		if pool := in.PoolOf(d); d.Role != "config" && in.Travels(d) && pool.Traits().Thin {
-			written := h.Written[d.Path]
+			written := pk.given.HeldMiB(in.Hosted(d))
 			data = data.Plus(pool, min(roundUp(written), max(written, d.MiB())))
 		}
 	}

@@ -17,8 +17,7 @@ import (
 // why the guest's other qcow2 files are copied, or "".
 func chooseOverlays(given *input.Given, op *state.Operation) (why string) {
 	s, st := op.Snapshot, given.State
-	_, isOfClient := st.Objects.Get(string(s.Address))
-	if op.Kind != state.OfDisks || s.Temporary || isOfClient || st.OwnedByAPI(s.Address.Tenant()) || !st.KeepsBases() {
+	if op.Kind != state.OfDisks || s.Temporary || st.IsOfClient(s) || !st.KeepsBases() {
 		return ""
 	}
 	in, _ := st.Instances.Get(string(op.Instance))
@@ -30,6 +29,8 @@ func chooseOverlays(given *input.Given, op *state.Operation) (why string) {
 	switch {
 	case in == nil:
 		return ""
+	case op.Volume != nil && op.Volume.Instance == "" && st.MayBeAttachedLate(op.Volume):
+		return "a host may yet carry out an attachment that it hasn't answered"
 	case in.Found != nil:
 		return "it is adopted"
 	case !in.TakesOverlays():
@@ -41,7 +42,7 @@ func chooseOverlays(given *input.Given, op *state.Operation) (why string) {
 	for _, d := range in.BackedUpDisks() {
 		switch {
 		case op.Volume != nil && d.Volume.UUID != op.Volume.UUID, !s.Takes(d.Name), !d.TakesOverlay(in.PoolOf(d.Disk)):
-		case given.CountBases(in.Hosted(d.Disk)) >= state.MaxBases:
+		case len(given.BasesOf(in.Hosted(d.Disk))) >= state.MaxBases:
 			why = fmt.Sprintf("a disk can stand on only %d snapshots, deleted ones included", state.MaxBases)
 		default:
 			names = append(names, d.Name)

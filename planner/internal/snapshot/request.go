@@ -135,11 +135,7 @@ func DiscardOnRequest(given *input.Given, out *draft.Draft) {
 		s, exists := given.State.Snapshots.Get(string(ask.Instance))
 		switch kept := given.Index.Images[ask.Instance]; {
 		case !exists:
-			out.Fail(plan.Message{
-				Code: plan.CodeNoInstance, Address: ask.Instance, Blocks: true,
-				Summary: fmt.Sprintf("there is no %s", ask.Instance),
-				Detail:  []string{"`novaplan snapshot list` shows what there is."},
-			})
+			refuseMissing(out, ask.Instance)
 		case slices.ContainsFunc(given.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == ask.Instance }):
 			out.Fail(plan.Message{Code: plan.CodeInSpec, Address: ask.Instance, Source: kept.Source, Blocks: true,
 				Summary: fmt.Sprintf("%s is kept by its block", ask.Instance),
@@ -154,7 +150,14 @@ func DiscardOnRequest(given *input.Given, out *draft.Draft) {
 				Summary: fmt.Sprintf("%s is needed to make %s", s.Address, v.Address),
 				Detail:  []string{"Discard it once that volume is made or removed."}})
 		default:
-			discard(out, s, draft.AskReason(ask))
+			discard(given, out, s, draft.AskReason(ask))
 		}
 	}
+}
+
+func refuseMissing(out *draft.Draft, snapshot spec.Address) {
+	out.Fail(plan.Message{
+		Code: plan.CodeNoInstance, Address: snapshot, Blocks: true, Summary: fmt.Sprintf("there is no %s", snapshot),
+		Detail: []string{"`novaplan snapshot list` shows what there is."},
+	})
 }

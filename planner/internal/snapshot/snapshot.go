@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/estimate"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/guard"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -36,7 +37,7 @@ func Reconcile(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *d
 		if v := given.State.HeirOf(given.Spec, s.Address); v != nil {
 			warnKept(out, s.Address, v.Address, v.Source)
 		} else {
-			discard(out, s, state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"})
+			discard(given, out, s, state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"})
 		}
 	}
 	linkDependents(given, out)
@@ -196,12 +197,19 @@ func refuseRootless(
 }
 
 // discard plans to move a snapshot to the trash.
-func discard(out *draft.Draft, s *state.DiskSnapshot, reason state.Reason) {
+func discard(given *input.Given, out *draft.Draft, s *state.DiskSnapshot, reason state.Reason) {
 	const promise = "kept in the trash for 24h"
+	details := []string{"its file is " + promise}
+	if slices.ContainsFunc(s.Parts, state.SnapshotPart.IsBase) {
+		details = append(details, "what was written since is then merged into it")
+		if h := given.Observed.Hosts[s.Host]; h != nil && estimate.RewritesReplicas(h.Inventory) {
+			details[1] += ", which AppArmor makes a copy of the whole disk"
+		}
+	}
 	out.Discard = append(out.Discard, s.Address)
 	out.AddChange(&plan.Change{
 		Address: s.Address, Name: s.Address.Short(), Action: plan.ActDiscard, From: s.Host, Reason: reason,
-		Details: []string{"its file is " + promise}, Facts: plan.Facts{TrashPromise: promise},
+		Details: details, Facts: plan.Facts{TrashPromise: promise},
 	})
 }
 

@@ -106,11 +106,7 @@ func (l *Ledger) move(v *entry, instance spec.Address, h *fleet.Host, reason sta
 
 // writtenMiB returns the space that a volume was observed to take, or 0.
 func (l *Ledger) writtenMiB(v *state.Volume) int64 {
-	written := l.given.Observed.Written
-	if h := l.given.Observed.Hosts[v.Host]; h != nil && !v.Pool.Shared {
-		written = h.Written
-	}
-	return min(written[v.Path], v.MiB())
+	return min(l.given.HeldMiB(state.HostedDisk{Host: v.Host, Pool: v.Pool, Disk: v.DiskFor(nil)}), v.MiB())
 }
 
 func poolReason(source spec.Source) state.Reason {

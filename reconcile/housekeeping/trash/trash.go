@@ -158,10 +158,11 @@ func (b *Bin) mergeLeft(ctx context.Context, confirmed []*state.Trash, left map[
 		return slices.ContainsFunc(bases, func(base *state.Trash) bool { return base.Instance == t.Instance })
 	})
 	for _, base := range bases {
-		_, stays := b.Record.State().Trash.Get(base.ID)
-		if left[base.ID] = cmp.Or(unmerged[base.ID], err, left[base.ID]); !stays {
-			left[base.ID] = unmerged[base.ID]
+		why := unmerged[base.ID]
+		if _, stays := b.Record.State().Trash.Get(base.ID); stays {
+			why = cmp.Or(why, err, left[base.ID])
 		}
+		left[base.ID] = why
 	}
 }
 

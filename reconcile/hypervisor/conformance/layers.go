@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"context"
 	"path"
 	"slices"
 	"testing"
@@ -125,6 +126,46 @@ func testLayers(t *testing.T, s *suite) {
 	wantMark(t, s.a, id, data.Base, between, true)
 	wantErr(t, "commit a stranger", s.a.CommitLayer(ctx, id, hypervisor.Layer{Base: root.Top, Top: data.Top}, nil),
 		hypervisor.ErrNotFound)
+}
+
+// testBases lays two overlays over a marked disk, and merges them from the bottom: while the guest runs, and while it
+// is off.
+func testBases(t *testing.T, s *suite) {
+	if !s.hasBackupJobs(t) {
+		t.Skip("the host has no marks")
+	}
+	ctx, mark := t.Context(), hypervisor.MarkPrefix+"a"
+	base := s.createLayer(t, s.a, "", layerBytes)
+	id := s.defineDomain(t, hypervisor.Disk{Path: base, Format: "qcow2", Role: hypervisor.DiskRoot}).UUID
+	must(t, s.a.MarkFile(ctx, id, base, mark))
+	overlay := func(below string) string {
+		top := s.createLayer(t, s.a, below, layerBytes)
+		_, err := s.a.SnapshotDisks(ctx, id, []hypervisor.DiskCopy{{Path: below, To: top, Overlays: true}}, nil)
+		must(t, err)
+		wantDisks(t, s.a, id, top)
+		wantMark(t, s.a, id, top, mark, true)
+		return top
+	}
+	for _, power := range []func(context.Context, string) error{s.a.StartDomain, s.a.DestroyDomain} {
+		must(t, power(ctx, id))
+		middle := overlay(base)
+		top := overlay(middle)
+		must(t, s.a.FillBase(ctx, id, hypervisor.Layer{Base: base, Top: middle}, top, nil))
+		if v, err := s.a.GetVolume(ctx, s.LocalPool, path.Base(top)); err != nil || v.BackingPath != base {
+			t.Errorf("the topmost file stands on %q: %v", v.BackingPath, err)
+		}
+		last := hypervisor.Layer{Base: base, Top: top}
+		must(t, s.a.FillBase(ctx, id, last, "", nil))
+		wantDisks(t, s.a, id, top)
+		must(t, s.a.CommitLayer(ctx, id, last, nil))
+		wantDisks(t, s.a, id, base)
+		wantMark(t, s.a, id, base, mark, true)
+	}
+
+	must(t, s.a.StartDomain(ctx, id))
+	top := overlay(base)
+	must(t, s.a.ResizeDisk(ctx, id, top, 2*layerBytes))
+	wantMark(t, s.a, id, top, mark, false)
 }
 
 // testMigrateLayers moves a guest from a layer to a marked layer over another base.

@@ -69,6 +69,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture, only ...string) {
 		{"DiskMoves", testDiskMoves},
 		{"MergeLayer", testMergeLayer},
 		{"Layers", testLayers},
+		{"Bases", testBases},
 		{"MigrateLayers", testMigrateLayers},
 		{"Plug", testAttachDisk},
 		{"PlugMany", testAttachManyDisks},

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -66,7 +67,41 @@ func (d bitmaps) vet(copies []backupCopy) error {
 			return err
 		}
 	}
-	return d.vetVersions(copies)
+	return cmp.Or(d.vetSizes(copies), d.vetVersions(copies))
+}
+
+// vetSizes clears since in the disks that have grown since a backing file got a part of that mark. QEMU can't join
+// bitmaps of two sizes.
+func (d bitmaps) vetSizes(copies []backupCopy) error {
+	if !slices.ContainsFunc(copies, func(c backupCopy) bool { return c.since != "" && !c.inMemory }) {
+		return nil
+	}
+	type image struct {
+		Filename string
+		Size     int64  `json:"virtual-size"`
+		Backing  *image `json:"backing-image"`
+	}
+	var nodes []struct {
+		Image   image
+		Bitmaps []bitmap `json:"dirty-bitmaps"`
+	}
+	err := monitor(d).execute("query-named-block-nodes", arguments{}, &nodes)
+	if isMonitorDenied(err) {
+		return nil
+	}
+	marks := map[string][]bitmap{} // by file
+	for _, node := range nodes {
+		marks[node.Image.Filename] = append(marks[node.Image.Filename], node.Bitmaps...)
+	}
+	for _, node := range nodes {
+		at := slices.IndexFunc(copies, func(c backupCopy) bool { return c.Path == node.Image.Filename })
+		for below := node.Image.Backing; at >= 0 && below != nil; below = below.Backing {
+			if below.Size != node.Image.Size && hasMark(marks[below.Filename], copies[at].since) {
+				copies[at].since = ""
+			}
+		}
+	}
+	return err
 }
 
 // vetVersions sets isVersion2, so that QEMU needn't refuse a job's bitmap. Before 10.8, libvirtd cleans up after a

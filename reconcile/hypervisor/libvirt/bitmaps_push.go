@@ -24,9 +24,9 @@ import (
 // job have the target's own node.
 const pushPrefix = "np-to-"
 
-// beginOwnJobs is beginPull for copies that need our jobs. It may clear since.
+// beginOwnJobs is beginPull for copies that need our jobs.
 func (d bitmaps) beginOwnJobs(copies []backupCopy, mark, server string) error {
-	if err := d.vetLayers(copies); err != nil {
+	if err := d.gatherMarks(copies); err != nil {
 		return err
 	}
 	if err := d.beginPull(copies, mark, server); err != nil {
@@ -63,18 +63,19 @@ func (d bitmaps) beginOwnJobs(copies []backupCopy, mark, server string) error {
 	return err
 }
 
-// vetLayers clears since in the qcow2 disks if a backing file has a part of that mark, as after somebody's external
-// snapshot. Our jobs read only that of the topmost file.
-func (d bitmaps) vetLayers(copies []backupCopy) error {
-	nodes, err := d.list()
+// gatherMarks adds to the mark in each disk's topmost file the parts that its backing files have, as after a snapshot.
+// Our jobs read only that one.
+func (d bitmaps) gatherMarks(copies []backupCopy) error {
+	disks, nodes, err := d.listDisks()
 	for _, c := range copies {
-		delete(nodes, c.node)
-	}
-	for _, below := range nodes {
-		for i, c := range copies {
-			if !c.inMemory && slices.ContainsFunc(below, func(b bitmap) bool { return b.Name == c.since }) {
-				copies[i].since = ""
+		var parts []arguments
+		for _, below := range disks[c.dev].Backing {
+			if !c.inMemory && hasMark(nodes[below.Node()], c.since) {
+				parts = append(parts, arguments{"node": below.Node(), "name": c.since})
 			}
+		}
+		if err == nil && parts != nil {
+			err = d.run("block-dirty-bitmap-merge", arguments{"node": c.node, "target": c.since, "bitmaps": parts})
 		}
 	}
 	return err

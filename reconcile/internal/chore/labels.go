@@ -73,7 +73,8 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 		if trash.Doubted { // A takeover needs the label to find out whether the entry was undeleted.
 			continue
 		}
-		if trash.Seal != "" { // Without its seal, a takeover knows that the base is no snapshot.
+		// Without its seal, a takeover knows that the base is no snapshot. An operation may still need to know which it was.
+		if trash.Seal != "" && st.OperationOn(state.OwnerOfFile(trash.Disks[0].Path)) == nil {
 			p := at(trash.Host, trash.Pool)
 			p.seals = append(p.seals, disk.At(trash.Host, trash.Pool, trash.Disks[0].Path).Seal(trash.Seal).Name)
 		}

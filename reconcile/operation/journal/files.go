@@ -95,6 +95,8 @@ func (j Journal) attemptFiles(token string) (files []File) {
 		return j.revivedFiles(token)
 	case j.Op.Action == state.Create, j.Op.Action == state.CopyShelvedImages:
 		return j.returningFiles(token)
+	case j.Op.Action == state.MoveSnapshot:
+		return j.movedPartFiles(token, stage)
 	case j.IsStreamed(token):
 		return j.streamFiles(token)
 	case j.Op.IsBackup():

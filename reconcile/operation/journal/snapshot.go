@@ -91,9 +91,10 @@ func (j Journal) SnapshotFile(root state.Disk, token string) state.Disk {
 
 // baseFiles returns the seal of a base, and the overlay if no guest has the disk. That of a guest is a layer.
 func (j Journal) baseFiles(p Part, token string, stage Stage) []File {
-	files := []File{newFile(p.From.Seal(token), state.Disk{Role: "scratch", Format: disk.FileFormat}, Intended, 0)}
+	seal := sealFile(p.From, token)
 	if j.Op.Instance == "" {
-		files = append(files, newFile(p.Overlay, p.Snapshot(), stage, Labelled))
+		return []File{seal, newFile(p.Overlay, p.Snapshot(), stage, Labelled)}
 	}
-	return files
+	seal.traits = JobTarget // The guest may still be frozen, or a copier may have its disks.
+	return []File{seal}
 }

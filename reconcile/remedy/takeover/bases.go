@@ -20,6 +20,14 @@ func (t *takeover) findUnsealed(s *state.DiskSnapshot) string {
 	return ""
 }
 
+// isWhole reports whether none of the files and seals of a snapshot is known to be missing.
+func (t *takeover) isWhole(s *state.DiskSnapshot) bool {
+	return t.findUnsealed(s) == "" && !slices.ContainsFunc(s.AllParts(), func(p state.SnapshotPart) bool {
+		pool := t.pools[state.PoolKey(s.Host, p.Pool)]
+		return pool != nil && pool.files[disk.HolderOf(path.Base(p.Disk.Path))].Name == ""
+	})
+}
+
 // collectBases adds what the record has missed of the deletion of snapshots: those that it still has, and the bases
 // that it doesn't know. A base with a seal may hold a snapshot whose label is missing, so it is left alone.
 func (t *takeover) collectBases(found *state.RecordFound) {
@@ -37,7 +45,8 @@ func (t *takeover) collectBases(found *state.RecordFound) {
 				if v = p.files[path.Base(v.BackingPath)]; v.Name == "" {
 					break
 				}
-				if used[v.Name] = true; len(disk.SealsOf(disk.At(p.host, p.pool, v.Path), files)) == 0 {
+				used[v.Name] = true
+				if len(disk.SealsOf(disk.At(p.host, p.pool, v.Path), files)) == 0 {
 					p.explained[v.Name] = true
 					found.Bases = append(found.Bases, state.HostedDisk{Host: p.host, Pool: p.pool,
 						Disk: state.Disk{Role: "snapshot", Path: v.Path, Format: v.Format, Bytes: v.Bytes}})

@@ -251,12 +251,9 @@ func (t *takeover) checkSnapshot(l *foundLabel) (recorded bool, reason string) {
 	s := new(*l.Snapshot)
 	s.Host = l.in.host
 	if has, ok := t.st.Snapshots.Get(string(s.Address)); ok {
-		hasSameFiles := slices.EqualFunc(has.Parts, s.Parts, func(a, b state.SnapshotPart) bool {
-			return a.Disk.Path == b.Disk.Path
-		})
 		switch {
-		case has.IsSameAs(s) && !hasSameFiles: // A merge lies between the two, and the seals say which is later.
-			return t.findUnsealed(has) == "" || t.findUnsealed(s) != "", ""
+		case has.IsSameAs(s) && !has.HasFilesOf(s): // A merge or a move lies between the two.
+			return t.isWhole(has) || !t.isWhole(s), ""
 		case has.Disk.Path == s.Disk.Path:
 			return true, ""
 		}

@@ -75,6 +75,7 @@ var signs = map[string]sign{
 	"delete-volume": {"-", "delete volume", rankTerminate},
 	"grow-volume":   {"~", "grow", rankChange},
 	"move-disks":    {"~", "move disks", rankChange},
+	"move-snapshot": {"~", "move", rankChange},
 	"replicate":     {"~", "replicate", rankChange},
 	"attach":        {"~", "attach", rankChange},
 	"detach":        {"~", "detach", rankChange},

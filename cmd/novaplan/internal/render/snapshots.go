@@ -6,7 +6,9 @@ import (
 	"io"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Snapshots lists the snapshots of instances and volumes. It names the columns that it leaves out in notes.
@@ -21,17 +23,26 @@ func Snapshots(w, notes io.Writer, s *wire.Status, o Options) error {
 	guest := GuestColumn(s.Snapshots, func(one *wire.DiskSnapshot) (string, string) {
 		return one.Instance, cmp.Or(one.Contents, &wire.SnapshotContents{}).Guest.Name
 	})
+	var left []string
 	for i := range s.Snapshots {
 		one := &s.Snapshots[i]
 		of := cmp.Or(one.Instance, one.Volume)
 		if one.AllDisks {
 			of += " (" + cmp.Or(textIf(!t.Narrow || one.Fewer, one.Disks), "all disks") + ")"
 		}
+		if one.LeftBehind {
+			left = append(left, one.Address)
+		}
 		t.Row(one.Address, of, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
 			cmp.Or(textIf(one.Shared, "shared"), one.Host), retentionText(one), one.How, guest(one),
 			textIf(one.UsedBytes > 0, phrase.RoughBytes(one.UsedBytes)), one.Message)
 	}
-	return t.Write(w, notes)
+	if err := t.Write(w, notes); err != nil || left == nil {
+		return err
+	}
+	_, err := fmt.Fprintf(notes, "Left behind by a move: %s. %s brings one to its guest or volume.\n",
+		phrase.List(left, 8), advise.Command("snapshot move %s", spec.Address(left[0])))
+	return err
 }
 
 // retentionText describes how long a snapshot is retained.

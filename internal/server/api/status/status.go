@@ -114,5 +114,6 @@ func (v *fleetView) describeSnapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
 		DiskMiB: mib, At: s.At, How: describeConsistency(s.Still, s.Running),
 		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.ScheduledFor != "", Rotated: v.st.Rotates(s),
 		Contents: describeContents(v.st, s), Message: s.Message, UsedBytes: used, Fewer: s.Only != "",
+		LeftBehind: v.st.IsLeftBehind(s),
 	}
 }
