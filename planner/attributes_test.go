@@ -404,6 +404,7 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.config_drive.type":        add("instance", "config_drive {\n type = \"configdrive-2\"\n}"),
 	"instance.config_drive.format":      add("instance", "config_drive {\n format = \"iso9660\"\n}"),
 	"instance.backup.interval":          add("instance", "backup {\n interval = \"24h\"\n}"),
+	"instance.backup.all_disks":         add("instance", "backup {\n interval = \"24h\"\n all_disks = true\n}"),
 	"instance.backup.keep":              add("instance", "backup {\n interval = \"24h\"\n keep = 2\n}"),
 	"instance.backup.pool":              add("instance", "backup {\n interval = \"24h\"\n pool = pool.p\n}"),
 	"instance.backup.folder":            add("instance", backupTo+"}"),

@@ -92,6 +92,8 @@ func describeTrash(t *state.Trash) string {
 		return "files of a replica"
 	case t.Volume != nil:
 		return "deleted volume"
+	case t.Spent:
+		return "former file of a snapshot"
 	case t.Instance.Kind() == "snapshot":
 		return "discarded snapshot"
 	case t.ID == t.UUID:

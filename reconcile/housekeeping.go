@@ -26,14 +26,22 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 	return c.runChores(ctx, func() bool { return true })
 }
 
+// BriefHousekeeping is Housekeeping without MergeSnapshots, which may take hours.
+func (c *Controller) BriefHousekeeping(ctx context.Context) error {
+	return c.runChores(ctx, func() bool { return true }, mergesTask)
+}
+
 // runChores is Housekeeping that begins a chore only while mayBegin allows it.
-func (c *Controller) runChores(ctx context.Context, mayBegin func() bool) error {
+func (c *Controller) runChores(ctx context.Context, mayBegin func() bool, except ...string) error {
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
 	c.opts.SweepSources()
-	return c.Tasks().Pass(ctx, mayBegin, c.chores(0)...)
+	return c.Tasks().Pass(ctx, mayBegin,
+		slices.DeleteFunc(c.chores(0), func(t task.Task) bool { return slices.Contains(except, t.Name) })...)
 }
+
+const mergesTask = "snapshot-merges"
 
 // chores returns the tasks of housekeeping. They run beside approvals and operations, so each must read the record
 // again before it changes a host, and none may hold c.approving while it waits for one.
@@ -44,6 +52,7 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 		_, err := c.site.NoteReturns(ctx)
 		return err
 	}
+	mergeSnapshots := func(ctx context.Context) error { return c.MergeSnapshots(ctx, nil) }
 	const hosts, pools = "check the hosts with `novaplan doctor`", "check the pools with `novaplan doctor`"
 	all := []task.Task{
 		{Name: "survey", About: "reads all hosts, removes stale definitions", Round: c.sweepHosts, Advice: hosts},
@@ -74,7 +83,7 @@ func (c *Controller) chores(every time.Duration) []task.Task {
 		{Name: "trash-purge", About: "deletes expired trash", Round: c.trash.PurgeDue,
 			After:  after("trash-identities", "image-use", "labels"),
 			Advice: "see what is left with `novaplan trash list`"},
-		{Name: "snapshot-merges", About: "gives back the room of deleted snapshots", Round: c.mergeSnapshots,
+		{Name: mergesTask, About: "gives back the room of deleted snapshots", Round: mergeSnapshots,
 			After: after("trash-purge"), Advice: pools},
 		{Name: "firmware-prune", About: "drops unused copies of firmware state", Round: c.upkeep.PruneFirmware,
 			After: after("firmware-copies", "trash-purge")},
@@ -159,11 +168,14 @@ func (c *Controller) sweepHosts(ctx context.Context) error {
 	return errors.Join(commit.All(ctx, c.rec, refreshCommands(st, seen)), c.sweeper.Domains(ctx, st, seen))
 }
 
-// mergeSnapshots merges the overlays on the bases that are due in the trash, and deletes the files that this frees.
-func (c *Controller) mergeSnapshots(ctx context.Context) error {
-	errs := []error{c.merger.FinishLayers(ctx)}
+// MergeSnapshots merges the overlays on the bases that are due in the trash, and deletes the files that this frees. It
+// calls tell, which may be nil, when a merge begins. The hosts must have been observed.
+func (c *Controller) MergeSnapshots(ctx context.Context, tell func(*state.Trash)) error {
+	merger := *c.merger
+	merger.Tell = tell
+	errs := []error{merger.FinishLayers(ctx)}
 	merged := map[spec.Address]bool{}
-	left := c.merger.Run(ctx, func(t *state.Trash) bool {
+	left := merger.Run(ctx, func(t *state.Trash) bool {
 		merged[t.Instance] = merged[t.Instance] || t.Over(c.rec.State().Time)
 		return true
 	})

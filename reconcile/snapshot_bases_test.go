@@ -198,6 +198,20 @@ func TestMergeGivesWayToAnOperation(t *testing.T) {
 	})
 }
 
+// The host has merged the later snapshot's base, and the answer is lost.
+func TestMergeOfTwoSnapshotsGoesOn(t *testing.T) {
+	withChainedGuest(t, false, func(g *chainedGuest) {
+		g.take("a")
+		g.take("b")
+		g.world.Inject(sim.Fault{Kind: sim.Lose, Method: "FillBase", Times: 2})
+		g.drop("a")
+		g.wantFiles(3)
+		g.passDays(1)
+		g.wantFiles(2)
+		g.goBack("b")
+	})
+}
+
 // The file of the snapshot has later data by now, and a path doesn't tell.
 func TestOldRecordRestoresNoMergedSnapshot(t *testing.T) {
 	withChainedGuest(t, false, func(g *chainedGuest) {
@@ -265,6 +279,7 @@ func TestEvacuationKeepsTheWritesOfAnUnfinishedSnapshot(t *testing.T) {
 }
 
 func TestChainsEndAtTheirLimit(t *testing.T) {
+	tier.Of(t, tier.CI)
 	withChainedGuest(t, false, func(g *chainedGuest) {
 		for n := range state.MaxBases + 1 {
 			g.take(fmt.Sprint("s", n))
@@ -316,6 +331,7 @@ func TestRandomChains(t *testing.T) {
 }
 
 func TestBaseIsCopiedForItsDownload(t *testing.T) {
+	tier.Of(t, tier.CI)
 	withChainedGuest(t, false, func(g *chainedGuest) {
 		g.take("a")
 		g.take("b")

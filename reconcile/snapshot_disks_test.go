@@ -146,20 +146,21 @@ func TestSharedVolumeOutlastsAnotherHostsCopyIntoIt(t *testing.T) {
 		f.settle("create")
 		saved := f.data[1]
 		f.settle("a snapshot", takeData)
+		f.settle("its move", plan.Ask{Action: plan.AskMoveSnapshot, Instance: spec.NewAddress("snapshot", takeData.Name), Host: "kvm3"})
 		f.spec.Instances[0].Host, f.spec.Instances[0].Pool, f.spec.Volumes[0].Pool = "", "pool.other", "pool.other"
 		f.settle("a move")
 		f.setMode(1, spec.ModeDrain)
 		f.settle("a drain")
 		f.passDays(2)
-		f.world.Inject(sim.Fault{Kind: sim.Lose, Host: "kvm1", Method: "CopyVolume", Times: 1})
-		f.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm1", Method: "EndCopy"})
+		f.world.Inject(sim.Fault{Kind: sim.Lose, Host: "kvm3", Method: "CopyVolume", Times: 1})
+		f.world.Inject(sim.Fault{Kind: sim.Drop, Host: "kvm3", Method: "EndCopy"})
 		newest := f.data[1]
 		f.data[1] = saved
 		f.settle("a restore", restoreData)
 		f.data[1] = newest
 		f.settle("its revert", revertLatest)
 		if !slices.ContainsFunc(slices.Collect(f.rec.State().EventsAfter(0)), func(e *state.Event) bool {
-			return e.Kind == "trash" && strings.Contains(e.Message, "kvm1 may still be copying into it")
+			return e.Kind == "trash" && strings.Contains(e.Message, "kvm3 may still be copying into it")
 		}) {
 			t.Errorf("the first attempt's volume is not in the trash\n%s", f.dump())
 		}

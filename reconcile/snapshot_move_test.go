@@ -87,7 +87,7 @@ func TestSnapshotThatCannotMoveHoldsUpNoGuest(t *testing.T) {
 		g.world.ClearFaults("*")
 		g.wantLeftBehind("a")
 		g.checkPlanEmpty()
-		g.checkAskRefused(plan.Ask{Action: plan.AskMoveSnapshot, Instance: "snapshot.a", Host: from}, "it is there already")
+		g.checkAskRefused(plan.Ask{Action: plan.AskMoveSnapshot, Instance: "snapshot.a", Host: "kvm9"}, "there is no host")
 		g.moveSnapshot("a", "")
 		g.wantLeftBehind()
 		g.passDays(2)

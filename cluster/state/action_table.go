@@ -128,7 +128,7 @@ var actionTable = []actionRow{
 		{plain, "move-disks", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{MoveSnapshot, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
-		{plain, "move-snapshot", levelDefaults, LaneCopy, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "move", levelDefaults, LaneCopy, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{PlaceReplica, noRedefinition, !rolling, ignoresDisks, "", []variantRow{
 		{plain, "place-replica", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},

@@ -88,7 +88,7 @@ func (st State) BasesByLineage() map[string][]string {
 	return all
 }
 
-// BaseAmong returns the path of a base that is one of some disks, or "". No name of a base is used for another file.
+// BaseAmong returns the path of a base that is one of some disks, or "".
 func (st State) BaseAmong(disks []Disk) string {
 	for base := range st.Bases() {
 		if hasFile(disks, base.Disk.Path) {
@@ -247,6 +247,9 @@ func (st State) GoesBackTo(op *Operation, p SnapshotPart) bool {
 	})
 }
 
+// lateCallLimit is far more than a call that got no answer has been seen to take.
+const lateCallLimit = time.Hour
+
 // StepUnanswered is committed by an Attach whose call may still take effect.
 const StepUnanswered = "unanswered"
 
@@ -254,7 +257,7 @@ const StepUnanswered = "unanswered"
 // not become a base.
 func (st State) MayBeAttachedLate(v *Volume) bool {
 	for _, op := range st.Operations.All() {
-		if op.Action == Attach && op.Volume.Path == v.Path && op.hasStep(StepUnanswered) && st.Time.Sub(op.Ended) < time.Hour {
+		if op.Action == Attach && op.Volume.Path == v.Path && op.hasStep(StepUnanswered) && st.Time.Sub(op.Ended) < lateCallLimit {
 			return true
 		}
 	}

@@ -11,6 +11,11 @@ import (
 type MergeJob struct {
 	Host spec.Address `json:"host"`
 	UUID string       `json:"uuid"` // for which the host's EndCopy ends the job
+
+	// Top is the overlay that is merged. If it is a base too, Seal is its snapshot's, and Above the file on it, if any.
+	Top   string `json:"top"`
+	Seal  string `json:"seal,omitempty"`
+	Above string `json:"above,omitempty"`
 }
 
 // MergeBase notes a stage of the merge of an overlay into a base in the trash. The overlay stays right throughout, so
@@ -95,7 +100,7 @@ func (t *transition) putBaseInPlace(trash *Trash, c *MergeBase) *Refusal {
 			next.Disk.Path = base
 		}
 		t.Snapshots = t.Snapshots.With(string(s.Address), &next)
-		t.trashPart(trash.Instance, trash.Host, s.Parts[n], 0)
+		t.trashSpentPart(trash.Instance, trash.Host, s.Parts[n])
 	case in != nil && in.Phase == Active && len(in.Layers) == 0 && hasFile(in.Disks, c.Replaces):
 		t.replaceFile(in.Address, c.Replaces, base)
 		t.raiseGeneration(in.Address)
@@ -103,7 +108,7 @@ func (t *transition) putBaseInPlace(trash *Trash, c *MergeBase) *Refusal {
 		t.setLayers(in, []Layer{{Base: base, Top: c.Replaces}})
 	case t.VolumeIn(c.Replaces) != nil && t.VolumeIn(c.Replaces).Instance == "":
 		t.replaceFile("", c.Replaces, base)
-		t.trashPart(trash.Instance, trash.Host, SnapshotPart{Pool: trash.Pool, Disk: spent}, 0)
+		t.trashSpentPart(trash.Instance, trash.Host, SnapshotPart{Pool: trash.Pool, Disk: spent})
 	default:
 		return refuse(Stale, "%s is no longer the file of a disk or of a snapshot", c.Replaces)
 	}
@@ -112,6 +117,18 @@ func (t *transition) putBaseInPlace(trash *Trash, c *MergeBase) *Refusal {
 
 // trashPart moves the file of a snapshot at an address to the trash.
 func (t *transition) trashPart(address, host spec.Address, p SnapshotPart, retention time.Duration) {
+	trash := t.trashOfPart(address, host, p, retention)
+	t.Trash = t.Trash.With(trash.ID, trash)
+}
+
+// trashSpentPart moves a file whose data is elsewhere now to the trash, where it is due at once.
+func (t *transition) trashSpentPart(address, host spec.Address, p SnapshotPart) {
+	trash := t.trashOfPart(address, host, p, 0)
+	trash.Spent = true
+	t.Trash = t.Trash.With(trash.ID, trash)
+}
+
+func (t *transition) trashOfPart(address, host spec.Address, p SnapshotPart, retention time.Duration) *Trash {
 	id := InstanceUUID(t.ClusterID, spec.Address(p.Disk.Path), 0) // No name is used for two files.
 	trash := &Trash{
 		ID: id, Instance: address, UUID: id, Host: host, Pool: p.Pool, Disks: []Disk{p.Disk}, Seal: p.Seal,
@@ -120,7 +137,7 @@ func (t *transition) trashPart(address, host spec.Address, p SnapshotPart, reten
 	if p.IsBase() {
 		trash.ID = basePrefix + id
 	}
-	t.Trash = t.Trash.With(trash.ID, trash)
+	return trash
 }
 
 // recordDeletedSnapshots moves the files of snapshots that a takeover has found to be deleted to the trash. A merge may
@@ -132,8 +149,9 @@ func (t *transition) recordDeletedSnapshots(c *RecordFound) {
 	for _, address := range c.Unsealed {
 		t.discardSnapshot(address, snapshotRetention)
 	}
-	for _, base := range c.Bases { // No seal has that token.
-		part := SnapshotPart{Pool: base.Pool, Disk: base.Disk, Seal: "none"}
+	const unknownSeal = "none" // No seal has that token.
+	for _, base := range c.Bases {
+		part := SnapshotPart{Pool: base.Pool, Disk: base.Disk, Seal: unknownSeal}
 		t.trashPart(spec.NewAddress("snapshot", "deleted"), base.Host, part, snapshotRetention)
 	}
 	holder := t.Holders()

@@ -21,7 +21,7 @@ var notDue = regexp.MustCompile(`^(` + strings.Join([]string{
 	// No leader's clock has given these.
 	`.*\.Committed|RevokedCertificates\.Expires`,
 	// These are copies, which the record dates anew or drops.
-	`Operations\.(Backup\..*|Build\..*|Snapshot\.At|Volume\.CreatedAt|DataAt)|(Shelved\.Instance|Trash\.Was)\.Kept\.At`,
+	`Operations\.(Backup\..*|Build\..*|Move\..*|Snapshot\.At|Volume\.CreatedAt|DataAt)|(Shelved\.Instance|Trash\.Was)\.Kept\.At`,
 	`Sessions\..*`,
 }, "|") + `)$`)
 

@@ -14,8 +14,8 @@ import (
 // snapshotRetention is how long the trash keeps the file of a discarded snapshot.
 const snapshotRetention = 24 * time.Hour
 
-// DiskSnapshot is a copy of an instance's root disk in a self-contained image file. Other pools cache it like any
-// image; the original stays until the snapshot is discarded.
+// DiskSnapshot has disks as they were at one instant. In its simplest form it is a copy of a root disk, which other
+// pools cache like any image.
 //
 // A snapshot of a whole guest or of a volume has Parts instead. Pool and Disk are then those of the part that has the
 // label, which is a local one unless all are shared.

@@ -141,7 +141,7 @@ func (t *transition) recordSnapshotMove(op *Operation, moved *DiskSnapshot) {
 		spent, spentOn = s.AllParts(), s.Host
 	}
 	for _, n := range op.Move.Moving(op.To) {
-		t.trashPart(was.Address, spentOn, spent[n], 0)
+		t.trashSpentPart(was.Address, spentOn, spent[n])
 	}
 }
 

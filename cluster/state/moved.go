@@ -210,6 +210,10 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 	t.rewriteTables(func(in *Instance) { in.renameHosts(rename) }, func(op *Operation) {
 		rename(&op.From)
 		rename(&op.To)
+		if op.Move != nil {
+			op.Move = &SnapshotMove{Snapshot: new(*op.Move.Snapshot), Pools: op.Move.Pools}
+			rename(&op.Move.Snapshot.Host)
+		}
 		for i := range op.Tried {
 			rename(&op.Tried[i])
 		}
@@ -218,9 +222,13 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 	t.Images = rebuildMap(t.Images, func(c *CachedImage) string { rename(&c.Host); return c.Key() })
 	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { rename(&b.Store.Host); return b.ID })
 	for id, trash := range t.Trash.All() {
-		if to, ok := names[trash.Host]; ok {
-			fresh := *trash
-			fresh.Host = to
+		fresh := *trash
+		rename(&fresh.Host)
+		if trash.Merge != nil {
+			fresh.Merge = new(*trash.Merge)
+			rename(&fresh.Merge.Host)
+		}
+		if fresh.Host != trash.Host || trash.Merge != nil {
 			t.Trash = t.Trash.With(id, &fresh)
 		}
 	}

@@ -462,6 +462,8 @@ type Trash struct {
 	// written to it.
 	Seal  string    `json:"seal,omitempty"`
 	Merge *MergeJob `json:"merge,omitempty"`
+	// Spent is set on a file that a snapshot has left by a move or a merge. The snapshot itself wasn't discarded.
+	Spent bool `json:"spent,omitempty"`
 }
 
 // Event is one line of the history.

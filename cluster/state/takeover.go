@@ -128,7 +128,8 @@ func (t *transition) checkFoundFiles(c *RecordFound) *Refusal {
 			return refuse(Invalid, "a restored snapshot needs address, host and file, not %q, %q, %q",
 				s.Address, s.Host, s.Disk.Path)
 		}
-		if old, ok := t.Snapshots.Get(string(s.Address)); ok && old.Disk.Path != s.Disk.Path && !old.IsSameAs(s) {
+		if old, ok := t.Snapshots.Get(string(s.Address)); ok && old.Disk.Path != s.Disk.Path &&
+			!(t.KeepsBases() && old.IsSameAs(s)) {
 			return refuse(Invalid, "%s is in the record as %s", s.Address, old.Disk.Path)
 		}
 	}

@@ -13,6 +13,11 @@ import (
 // same content. No other byte changes or moves. It fails if the current backing path isn't from. Its errors wrap
 // ErrFormat or come from r.
 func Rebase(r io.Reader, from, to string) (io.Reader, error) {
+	return editHeader(r, func(h qcow2.Header, head []byte) error { return replaceBacking(h, head, from, to) })
+}
+
+// editHeader streams a qcow2 file whose first cluster edit has changed.
+func editHeader(r io.Reader, edit func(h qcow2.Header, head []byte) error) (io.Reader, error) {
 	head := make([]byte, qcow2.HeaderBytes)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return nil, fmt.Errorf("qcow2 header: %w", err)
@@ -21,13 +26,13 @@ func Rebase(r io.Reader, from, to string) (io.Reader, error) {
 	if err != nil || !h.HasValidClusterSize() {
 		return nil, fmt.Errorf("%w: not a qcow2 file", ErrFormat)
 	}
-	rest := make([]byte, 1<<h.ClusterBits-len(head)) // the path is in the first cluster
+	rest := make([]byte, 1<<h.ClusterBits-len(head))
 	n, err := io.ReadFull(r, rest)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	head = append(head, rest[:n]...)
-	if err := replaceBacking(h, head, from, to); err != nil {
+	if err := edit(h, head); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
 	return io.MultiReader(bytes.NewReader(head), r), nil
@@ -54,15 +59,24 @@ func replaceBacking(h qcow2.Header, head []byte, from, to string) error {
 	return nil
 }
 
-// WithoutMarks streams a qcow2 file whose header says that its bitmaps are invalid. QEMU then ignores them.
+// WithoutMarks streams a qcow2 file whose header no longer names any bitmaps. Their few clusters stay, unused.
 func WithoutMarks(r io.Reader) (io.Reader, error) {
-	const lastAutoclearByte = 95
-	head := make([]byte, qcow2.HeaderBytes)
-	if _, err := io.ReadFull(r, head); err != nil {
-		return nil, fmt.Errorf("qcow2 header: %w", err)
-	}
-	if h, err := qcow2.Parse(head); err == nil && h.AutoclearFeatures&1 != 0 {
-		head[lastAutoclearByte] &^= 1
-	}
-	return io.MultiReader(bytes.NewReader(head), r), nil
+	return editHeader(r, func(h qcow2.Header, head []byte) error {
+		var kept []byte
+		at := int(h.Length)
+		for kind, data := range h.Extensions(head) {
+			end := min(len(head), at+8+(len(data)+7)&^7)
+			if kind != qcow2.BitmapsExtension {
+				kept = append(kept, head[at:end]...)
+			}
+			at = end
+		}
+		if at > int(h.Length) {
+			clear(head[h.Length:at])
+			copy(head[h.Length:], kept)
+		}
+		h.AutoclearFeatures &^= 1 // It says that the bitmaps are valid.
+		copy(head, h.Encode())
+		return nil
+	})
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/novaplan/novaplan/internal/qcow2"
 )
 
 // overlayOn returns a qcow2 header with 512-byte clusters and a backing file, followed by two more clusters.
@@ -79,5 +81,25 @@ func TestRebaseRefuses(t *testing.T) {
 	}
 	if _, err := Rebase(strings.NewReader("QFI"), from, "/x"); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("a file of three bytes: %v", err)
+	}
+}
+
+func TestWithoutMarks(t *testing.T) {
+	withExtensions := func(autoclear uint64, kinds ...uint32) []byte {
+		file := overlayOn("/base", 400)
+		h, _ := qcow2.Parse(file)
+		h.AutoclearFeatures = autoclear
+		copy(file, h.Encode())
+		for n, kind := range kinds {
+			copy(file[int(h.Length)+16*n:], append(binary.BigEndian.AppendUint32(nil, kind), "\x00\x00\x00\x05hello"...))
+		}
+		return file
+	}
+	r, err := WithoutMarks(bytes.NewReader(withExtensions(1, 7, qcow2.BitmapsExtension, 8)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, withExtensions(0, 7, 8)) {
+		t.Errorf("got %q: %v", got, err)
 	}
 }

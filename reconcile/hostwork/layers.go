@@ -96,7 +96,7 @@ func (g *Guest) unsealBelow(ctx context.Context, top disk.Ref, l state.Layer) er
 }
 
 // LeaveFilledLayer takes the guest off a layer for which Layers.FillBase has returned, and then gets rid of it. written
-// is the fingerprint that the layer had then.
+// is the fingerprint that the layer had then, or "" unless the guest was off.
 func (g *Guest) LeaveFilledLayer(ctx context.Context, l state.Layer, written string) error {
 	host := g.Instance.Host
 	file := g.Instance.LayerFile(l)

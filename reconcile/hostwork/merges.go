@@ -42,7 +42,7 @@ func (m *Merges) Hold(ctx context.Context, owner string) (_ context.Context, rel
 		}
 	}
 	defer m.mu.Unlock()
-	held, stop := context.WithCancelCause(context.WithValue(ctx, outerKey{}, ctx))
+	held, stop := context.WithCancelCause(context.WithValue(ctx, outerKey{}, WithoutGivingWay(ctx)))
 	own := &runningMerge{stop, make(chan struct{})}
 	if m.running == nil {
 		m.running = map[string]*runningMerge{}
@@ -57,9 +57,12 @@ func (m *Merges) Hold(ctx context.Context, owner string) (_ context.Context, rel
 	}, nil
 }
 
-// WithoutGivingWay returns the context that Hold was given, for work that an operation has to wait for.
+// WithoutGivingWay returns the context that the first Hold was given, for work that an operation has to wait for.
 func WithoutGivingWay(held context.Context) context.Context {
-	return held.Value(outerKey{}).(context.Context)
+	if outer, ok := held.Value(outerKey{}).(context.Context); ok {
+		return outer
+	}
+	return held
 }
 
 // TakeFromMerges ends the merges into the files that a running operation may open. If isFirst, the operation has no
@@ -77,7 +80,11 @@ func (a *Access) TakeFromMerges(ctx context.Context, op *state.Operation, isFirs
 	}
 	a.Merges.mu.Unlock()
 	for _, merge := range ending {
-		<-merge.ended
+		select {
+		case <-merge.ended:
+		case <-ctx.Done():
+			return
+		}
 	}
 	for _, trash := range a.Record.State().TrashedBases() {
 		if !isFirst || trash.Merge == nil || !slices.Contains(owners(), state.OwnerOfFile(trash.Disks[0].Path)) {

@@ -30,6 +30,7 @@ type job struct {
 	fleet *reach.Fleet
 	hostwork.Access
 	rounds *replica.Rounds
+	tell   func(*state.Trash)
 	st     state.State
 	trash  *state.Trash
 	owner  string // the UUID of the base's guest or volume
@@ -42,6 +43,8 @@ type job struct {
 	seal    string              // of the snapshot that has the overlay, or ""
 	guest   *state.Instance     // the one whose disk is the overlay or stands on it, or nil
 
+	wasOff     bool // the guest was off before the base was filled
+	isFilled   bool // an interrupted merge has pointed above at the base
 	isRecorded bool // the base has taken the overlay's place
 }
 
@@ -49,6 +52,25 @@ func (j *job) run(ctx context.Context) error {
 	if err := j.survey(ctx); err != nil || j.overlay == "" {
 		return err
 	}
+	if j.isFilled {
+		return j.switchOver(ctx)
+	}
+	if j.guest != nil && j.guest.UUID != j.owner { // A host knows the merges of all its disks by the guest's UUID.
+		held, release, err := j.Merges.Hold(ctx, j.guest.UUID)
+		if err != nil {
+			return err
+		}
+		defer release()
+		if now, _ := j.Record.State().Instances.Get(string(j.guest.Address)); now == nil || len(now.Layers) > 0 ||
+			now.Generation != j.guest.Generation {
+			return waitsf("%s is being worked on", j.guest.Address)
+		}
+		ctx = held
+	}
+	return hostwork.CauseOf(ctx, j.fillAndSwitch(ctx))
+}
+
+func (j *job) fillAndSwitch(ctx context.Context) error {
 	if j.guest != nil {
 		release, err := j.rounds.Suspend(ctx, j.guest)
 		if err != nil {
@@ -73,12 +95,12 @@ func (j *job) run(ctx context.Context) error {
 	return err
 }
 
-// domain returns the UUID under which the host knows the job.
+// domain returns the UUID under which the host knows the job. It isn't that of a guest which has left these files.
 func (j *job) domain() string {
 	if j.guest != nil {
 		return j.guest.UUID
 	}
-	return j.owner
+	return j.trash.UUID
 }
 
 // survey finds the overlay and what has it. It leaves j.overlay empty if nothing stands on the base.
@@ -95,6 +117,8 @@ func (j *job) survey(ctx context.Context) error {
 	switch {
 	case err != nil || len(overlays) == 0:
 		return err
+	case j.findFilled(overlays):
+		return nil
 	case len(overlays) > 1 && !mutant.MergeIntoNeededBase:
 		return waitsf("%d files stand on it", len(overlays))
 	}
@@ -115,6 +139,19 @@ func (j *job) survey(ctx context.Context) error {
 		return nil
 	}
 	return j.list(ctx, j.guest.Host)
+}
+
+// findFilled reports whether an earlier merge of a snapshot's base has ended, but was not recorded. QEMU points the file
+// above at the base only once that is complete.
+func (j *job) findFilled(overlays []string) bool {
+	was := j.trash.Merge
+	if was == nil || !slices.Contains(overlays, was.Top) || !slices.Contains(overlays, was.Above) {
+		return false
+	}
+	if s, n := j.st.PartIn(was.Top); s != nil && s.Parts[n].Seal == was.Seal {
+		j.overlay, j.seal, j.isFilled = was.Top, was.Seal, true
+	}
+	return j.isFilled
 }
 
 // list reads the owner's files through a host, which is to do the merge.
@@ -153,7 +190,7 @@ func (j *job) findHolder() error {
 	case s == nil && j.isTrashedBase(j.overlay):
 		return errAwaitsMerge
 	case s == nil && (!j.isDisk(j.overlay) || len(above) > 0):
-		return waitsf("%s stands on it", disk.NameOf(j.overlay))
+		return waitsf("%s stands on it", j.describeOverlay())
 	case s == nil:
 		return nil
 	case len(above) > 1:
@@ -170,6 +207,16 @@ func (j *job) findHolder() error {
 		return waitsf("%s stands on it, and has lost its seal", s.Address)
 	}
 	return nil
+}
+
+// describeOverlay names the entry of the trash that has the overlay, or else its file.
+func (j *job) describeOverlay() string {
+	for _, trash := range j.st.Trash.All() {
+		if slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return d.Path == j.overlay }) {
+			return "a disk of " + string(trash.Instance) + " in the trash"
+		}
+	}
+	return disk.NameOf(j.overlay)
 }
 
 // isDisk reports whether a file is a disk of the guest, or a volume that no guest has.
@@ -199,7 +246,7 @@ func (j *job) checkUnused(ctx context.Context) error {
 		return waitsf("it is in use again, by %s", holder)
 	}
 	for _, token := range disk.SealsOf(j.base, j.files) {
-		if token != j.trash.Seal && token != j.seal {
+		if token != j.trash.Seal && token != j.seal && (j.trash.Merge == nil || token != j.trash.Merge.Seal) {
 			return waitsf("it holds a snapshot that the record doesn't know; `novaplan takeover` looks for that")
 		}
 	}
@@ -240,6 +287,7 @@ func (j *job) checkDomain(ctx context.Context) error {
 	case hostwork.IsInTransition(&d) || !j.areRecorded(d.Disks) || d.Next != nil && !j.areRecorded(d.Next.Disks):
 		return waitsf("the domain of %s is not as recorded", j.guest.Address)
 	}
+	j.wasOff = d.Power == hypervisor.PowerOff
 	return nil
 }
 
@@ -270,20 +318,35 @@ func (j *job) fill(ctx context.Context) (began bool, err error) {
 	if err := j.endEarlierJob(ctx); err != nil {
 		return false, err
 	}
-	note := state.MergeBase{Job: &state.MergeJob{Host: j.base.Host, UUID: j.domain()}}
-	if err := j.note(ctx, note); err != nil {
+	if err := j.unseal(ctx); err != nil {
 		return false, err
 	}
-	if err := cmp.Or(j.CheckLeader(), disk.DropLabels(ctx, j.h, j.base.Pool, j.base.Name)); err != nil {
+	begun := &state.MergeJob{Host: j.base.Host, UUID: j.domain(), Top: j.overlay, Above: j.above, Seal: j.seal}
+	if err := j.note(ctx, state.MergeBase{Job: begun}); err != nil {
 		return false, err
 	}
-	if err := disk.Delete(ctx, j.h, j.base.Pool, j.base.Seal(j.trash.Seal).Name); err != nil {
-		return false, err
+	if j.tell != nil {
+		j.tell(j.trash)
 	}
 	l := hypervisor.Layer{Base: j.base.Path(), Top: j.overlay}
 	return true, hostwork.WhilePoolsLast(ctx, j.h, []hostwork.Room{room}, func(ctx context.Context) error {
 		return j.h.FillBase(ctx, j.domain(), l, j.above, nil)
 	})
+}
+
+// unseal deletes what says that the base holds a snapshot. A seal of the overlay's snapshot stays, because an earlier
+// merge has written it only when the base had that data already.
+func (j *job) unseal(ctx context.Context) error {
+	err := j.CheckLeader()
+	if err == nil {
+		err = disk.DropLabels(ctx, j.h, j.base.Pool, j.base.Name)
+	}
+	for _, token := range disk.SealsOf(j.base, j.files) {
+		if err == nil && token != j.seal {
+			err = disk.Delete(ctx, j.h, j.base.Pool, j.base.Seal(token).Name)
+		}
+	}
+	return err
 }
 
 // endEarlierJob ends what an earlier merge into the base, or a round of the guest's replica, has left running.
@@ -311,6 +374,9 @@ func (j *job) switchOver(ctx context.Context) error {
 	written, err := j.Fingerprint(ctx, overlay)
 	if err != nil {
 		return err
+	}
+	if !j.wasOff { // A running guest's base is complete only with the pivot.
+		written = ""
 	}
 	if top, err := overlay.Get(ctx, j.h); err != nil || top.BackingPath != j.base.Path() {
 		return err // It has pulled in the base, which the purge can delete now.

@@ -31,6 +31,8 @@ type Merger struct {
 	Env *operation.Env
 	// Relabel brings the labels in the pools up to date.
 	Relabel func(context.Context) error
+	// Tell, if set, is called when the merge into a base begins.
+	Tell func(*state.Trash)
 }
 
 // Run merges into the bases that are due, and meant. It returns why each of those stays that is still in the trash, by
@@ -89,6 +91,7 @@ func (m *Merger) mergeInto(ctx context.Context, id string) (bool, error) {
 	}
 	j := &job{
 		fleet: m.Fleet, Access: m.Env.Begin(st, m.Record.Term()), rounds: m.Env.Rounds, st: st, trash: trash, owner: owner,
+		tell: m.Tell,
 	}
 	err = hostwork.CauseOf(ctx, j.run(ctx))
 	if errors.Is(err, hostwork.ErrMergeGivesWay) {

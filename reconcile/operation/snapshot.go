@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -328,6 +329,10 @@ func (r *Runner) checkSnapshotFiles(ctx context.Context, s *state.DiskSnapshot) 
 			at.Host = r.inst.Host
 		}
 		v, err := r.readFile(ctx, at)
+		if err == nil && p.IsBase() {
+			_, _, err = r.readBase(ctx, s, p, at)
+			err = cmp.Or(err, r.checkChain(ctx, s.Address, at, v))
+		}
 		if err != nil {
 			return err
 		}

@@ -60,10 +60,11 @@ func (r *Runner) copyMovedPart(ctx context.Context, p journal.MovedPart) (err er
 	}
 	r.backing = Image{}
 	if p.StaysBase {
-		if from.At, from.Volume, err = r.readBase(ctx, s, p.SnapshotPart, p.To); err != nil {
-			return err
+		from.At, from.Volume, err = r.readBase(ctx, s, p.SnapshotPart, p.To)
+		if err == nil {
+			r.backing, err = r.provideBackingOf(ctx, from, p)
 		}
-		if r.backing, err = r.provideBackingOf(ctx, from, p); err != nil {
+		if err != nil {
 			return err
 		}
 		// The files below the copy may lack their share of a mark, which would then pass for whole.
@@ -190,6 +191,11 @@ func (r *Runner) verifyMovedPart(ctx context.Context, p journal.MovedPart, moved
 		read, err := r.verifyCopy(ctx, p.To, moved.Disk, transfer.Pieces)
 		moved.First, moved.Seal, moved.Used = p.Key(), "", 0
 		moved.Of.Digest, moved.Of.FileBytes = read.Digest, read.FileBytes
+		if err != nil || disk.TraitsOf(p.To.Pool).Grows {
+			return err
+		}
+		v, err := r.readFile(ctx, p.To) // A logical volume is larger than was asked for.
+		moved.Disk.Bytes = v.Bytes
 		return err
 	}
 	h, err := r.storageHostFor(ctx, p.To.Host, p.To.Pool)

@@ -260,6 +260,8 @@ func (ev *evaluator) reportUnknownBlock(rng hcl.Range, k *kindBlocks, label stri
 	case hint == "" && len(k.list)+len(ev.kinds["host"].list) == 0 && slices.Contains(sharedKinds, name):
 		hint = fmt.Sprintf(" The folder has no %s block. To use a fleet's, name your stack: novaplan { stack = \"NAME\" }.",
 			name)
+	case hint == "" && name == "snapshot":
+		hint = " To use one that a command has taken, write a block with its name and its instance."
 	case hint == "" && len(k.list) == 0:
 		hint = fmt.Sprintf(" The folder has no %s block.", name)
 	}

@@ -178,11 +178,12 @@ type Operation struct {
 	From     string   `json:"from,omitempty"`
 	To       string   `json:"to,omitempty"`
 	Kind     string   `json:"kind,omitempty"`
-	Name     string   `json:"name,omitempty"`   // what people call it, such as "failover"; the wording may change
-	Image    string   `json:"image,omitempty"`  // the image that the operation caches
-	Volume   string   `json:"volume,omitempty"` // the volume that the operation concerns
-	After    []string `json:"after,omitempty"`  // ids of the operations that must finish first
-	Phase    string   `json:"phase,omitempty"`  // empty until it is approved
+	Name     string   `json:"name,omitempty"`     // what people call it, such as "failover"; the wording may change
+	Image    string   `json:"image,omitempty"`    // the image that the operation caches
+	Volume   string   `json:"volume,omitempty"`   // the volume that the operation concerns
+	Snapshot string   `json:"snapshot,omitempty"` // the snapshot that the operation moves
+	After    []string `json:"after,omitempty"`    // ids of the operations that must finish first
+	Phase    string   `json:"phase,omitempty"`    // empty until it is approved
 	Error    string   `json:"error,omitempty"`
 	Forced   bool     `json:"forced,omitempty"` // a guest's power was cut, because it didn't shut down in time
 

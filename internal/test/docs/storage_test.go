@@ -19,7 +19,7 @@ var traitRows = map[string][3]string{
 	"Grows":            {"growing a disk", "by `apply`", "by a command that `plan` prints"},
 	"Locks":            {"a second writer is kept out by", "QEMU's lock, and fencing", "fencing"},
 	"WriteTimes":       {"writes to a stopped guest's disk are noticed", "from any program", "only if the guest was started"},
-	"InstantSnapshots": {"a snapshot of all disks or of a volume", "copies nothing", "is a copy"},
+	"InstantSnapshots": {"a snapshot lies", "inside its volume", "in a file or a volume of its own"},
 	"Arbitrates":       {"disks of a shared pool are created", "by all hosts at once", "by one host at a time"},
 	"Networked":        {"a plan measures", "only the pool", "each disk"},
 }

@@ -142,7 +142,7 @@ func TestAdoptedGuestIsRestored(t *testing.T) {
 	f.edit("instances.np.hcl", `"running"`, `"stopped"`)
 	f.apply()
 	f.run("backup", old).ok()
-	f.run("snapshot", "-name", "raw", old).ok()
+	f.run("snapshot", "-all-disks=false", "-name", "raw", old).ok()
 	if got := f.kindsOfBackups(); got != "full incremental" {
 		t.Errorf("the backups are %s", got)
 	}

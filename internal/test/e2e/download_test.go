@@ -68,7 +68,7 @@ func TestDownloadsAreEqualByContent(t *testing.T) {
 		t.Errorf("the raw file isn't sparse: %+v, %v", info, err)
 	}
 	f.run("snapshot", "-all-disks", "-name", "all", db).ok()
-	f.run("snapshot", "-name", "image", db).ok()
+	f.run("snapshot", "-all-disks=false", "-name", "image", db).ok()
 	f.run("backup", db).ok()
 	for _, command := range []string{"write -P 2 1M 4k", "write -z 2M 1M", "write -P 3 31M 1M", "flush"} {
 		f.writeTo(db, 1, command)

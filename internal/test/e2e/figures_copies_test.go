@@ -100,7 +100,7 @@ func (f *figures) snapshotLocal() {
 	f.t.Helper()
 	disk, host := f.localDisk()
 	inside := path.Join(f.lab.Hosts[0].Local.Inside, filepath.Base(disk))
-	f.peak(onHostCopy, func() { f.measure(onHostCopy, "snapshot", "-name", "taken", onLocal) })
+	f.peak(onHostCopy, func() { f.measure(onHostCopy, "snapshot", "-all-disks=false", "-name", "taken", onLocal) })
 	f.by(onHostCopy, func() { f.convert(host, inside, path.Join(path.Dir(inside), "twin.qcow2")) })
 	if err := os.Remove(filepath.Join(filepath.Dir(disk), "twin.qcow2")); err != nil {
 		f.t.Fatal(err)

@@ -93,7 +93,7 @@ func (f *figures) round() {
 	w.does("attach a volume", "attach-disk twin DIR/twin-data.img vdx --live --config", nil)
 	apply("detach it", "attach { volume = volume.data }", "# more")
 	w.does("detach it", "detach-disk twin vdx --live --config", w.has("domblklist twin", "vdx", false))
-	f.measure("snapshot", "snapshot", "-name", "taken", address)
+	f.measure("snapshot", "snapshot", "-all-disks=false", "-name", "taken", address)
 	w.does("snapshot", "backup-begin twin OUT/backup", w.has("domjobinfo twin", "None", true))
 	f.measure("live migration", "migrate", address)
 	w.moved()

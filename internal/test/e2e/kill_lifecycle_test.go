@@ -64,7 +64,7 @@ func TestKilledInEachStage(t *testing.T) {
 		{"attach", edit("# more", "attach { volume = volume.data }"), "plug", nil},
 		{"grow a volume", edit("16MiB", "32MiB"), "grow", nil},
 		{"snapshot", func(f *fleet) { written = f.marker(onLocal) },
-			"verify", []string{"snapshot", "-name", "kept", onLocal}},
+			"verify", []string{"snapshot", "-all-disks=false", "-name", "kept", onLocal}},
 		{"resize", edit("flavor.tiny", "flavor.larger"), "define", nil},
 		{"rescue", edit(`"running"`, `"rescued"`), "start", nil},
 		{"end a rescue", edit(`"rescued"`, `"running"`), "define", nil},

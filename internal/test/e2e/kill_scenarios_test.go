@@ -346,7 +346,7 @@ func exchangeScenarios() []killScenario {
 // copyScenarios take snapshots and backups, and bring them back.
 func copyScenarios() []killScenario {
 	backup, restore := []string{"backup", trialDB}, []string{"restore", trialDB}
-	snapshot := []string{"snapshot", "-name", "before", trialDB}
+	snapshot := []string{"snapshot", "-all-disks=false", "-name", "before", trialDB}
 	backedUp := func(origin string) deed {
 		return inTurn(has(origin, "# more", backsUp), runs(backup...), marks, works)
 	}
@@ -394,6 +394,11 @@ func copyScenarios() []killScenario {
 				inTurn(runs("restore", "-snapshot", "before", trialDB),
 					runs("snapshot", "delete", "before"), compares)(k)
 			}},
+		{name: "move-snapshot", sequence: "move-snapshot",
+			prepare: after(has(made), marks, runs("snapshot", "-name", "before", trialDB), works)(
+				"snapshot", "move", "-to", "kvm2", "before"),
+			then: inTurn(goesBack("root", "data"), runs("restore", "-snapshot", "before", trialDB),
+				runs("snapshot", "delete", "before"), compares)},
 		{name: "restore-elsewhere", sequence: "restore migrate", then: unfences,
 			prepare: after(backedUp(made), fences, applies, goesBack("root", "data"))(restore...)},
 		{name: "revert-restore", sequence: "rebuilt revert", from: "define",

@@ -69,7 +69,7 @@ func TestForeignRBDSnapshots(t *testing.T) {
 	f.apply()
 	f.mark(guestDB, "1", 0, 1)
 	f.run("snapshot", "-auto-approve", "-all-disks", "-name", "all", guestDB).ok()
-	f.run("snapshot", "-auto-approve", "-name", "root", guestDB).ok()
+	f.run("snapshot", "-all-disks=false", "-auto-approve", "-name", "root", guestDB).ok()
 	images := f.cephImages()
 	for _, image := range images {
 		ceph.Run("rbd", "snap", "create", ceph.Pool+"/"+image+"@nightly")

@@ -71,7 +71,7 @@ func TestOddSizesSurvive(t *testing.T) {
 		}
 	}
 	f.run("backup", odd).ok()
-	f.run("snapshot", "-name", "odd", odd).ok()
+	f.run("snapshot", "-all-disks=false", "-name", "odd", odd).ok()
 	f.run("migrate", odd).ok()
 	check("a live migration")
 	f.edit("instances.np.hcl", "pool.a", "pool.b")

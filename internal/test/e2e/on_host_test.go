@@ -82,7 +82,7 @@ func TestCopiesStayOnHosts(t *testing.T) {
 	}
 	onDisk(db, `head -c 16M /dev/urandom >noise; qemu-io -c "write -s noise 1M 16M" -c "write -P 7 100M 32M" $0
 		qemu-img convert $0 first`)
-	f.runOffLink("snapshot", "-name", "first", db)
+	f.runOffLink("snapshot", "-all-disks=false", "-name", "first", db)
 	f.runOffLink("backup", db)
 	onDisk(db, `[ $(cat np-backup-*/*.qcow2 | wc -c) -lt 20000000 ]
 		qemu-io -c "write -z -u 2M 1M" -c "write -s noise 200M 4M" $0; qemu-img convert $0 second`)

@@ -69,7 +69,7 @@ func TestRestoresOnTheWorstDay(t *testing.T) {
 	f.mark(old, "1", 0, 1)
 	f.mark(db, "1", 1)
 	f.run("backup", old, db).ok()
-	f.run("snapshot", "-name", "pre", old).ok()
+	f.run("snapshot", "-all-disks=false", "-name", "pre", old).ok()
 	f.mark(old, "2", 0, 1)
 	f.mark(db, "2", 1)
 	f.run("restore", old, "-snapshot", "pre", "-auto-approve").ok()

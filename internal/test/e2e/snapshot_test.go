@@ -110,6 +110,8 @@ func (f *fleet) freezes(address string) {
 		`snapshot\.frozen .*file systems frozen`).MatchString(list) {
 		f.t.Errorf("the list says:\n%s", list)
 	}
+	f.run("snapshot", "delete", "frozen").ok()
+	f.run(emptyTrash...).ok()
 	f.ranOn(before)
 }
 

@@ -139,15 +139,16 @@ var emptyingActions = []state.Action{
 
 // checkOwnership checks that a stack's apply works on another's instances only to empty a host.
 func (s *simulation) checkOwnership(part *spec.Spec, plan *plan.Plan) {
-	moved, drained := map[spec.Address]bool{}, map[spec.Address]bool{}
+	moved, drained, draining := map[spec.Address]bool{}, map[spec.Address]bool{}, map[string]bool{}
 	for _, op := range plan.Operations {
 		moved[op.Instance] = moved[op.Instance] || op.Action == state.Migrate || op.Action == state.RecreateDomain
 		movesLater := func(next state.Operation) bool { return next.Instance == op.Instance && next.Action == state.Migrate }
 		drains := !part.Tenant && (op.Overrules || op.Action == state.CopyShelvedImages ||
 			op.Action == state.PutBack && slices.ContainsFunc(plan.Operations, movesLater) ||
 			op.Action == state.CheckReady && drained[op.Instance] ||
+			op.Action == state.MoveSnapshot && slices.ContainsFunc(op.After, func(id string) bool { return draining[id] }) ||
 			moved[op.Instance] && slices.Contains(emptyingActions, op.Action))
-		drained[op.Instance] = drained[op.Instance] || drains
+		drained[op.Instance], draining[op.ID] = drained[op.Instance] || drains, drains
 		if op.Owner() != part.TenantName() && !drains {
 			s.failf("stack %s would %s %s", part.Stack, op.Action, op.Subject())
 		}

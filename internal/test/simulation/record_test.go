@@ -239,10 +239,7 @@ func (r *recorder) listCopies(st state.State) map[string]judge.Copy {
 		})
 	}
 	for _, s := range st.Snapshots.All() {
-		name := "the snapshot in " + s.AllParts()[0].Disk.Path
-		if s.AllParts()[0].IsBase() { // A merge gives it another file.
-			name = "the snapshot with the seal " + s.Parts[0].Seal
-		}
+		name := "the snapshot " + s.AllParts()[0].Key() // Merges and moves give it other files.
 		c, first := r.describeSnapshot(st, s, name, now), r.snapshots[name]
 		if first.Name != "" { // It stays that of one instant, and of the same disks.
 			c.From, c.Until = first.From, first.Until

@@ -218,15 +218,21 @@ func (g *Given) BasesOf(d state.HostedDisk) []string {
 	return g.cache.bases[d.Lineage()]
 }
 
+// FileMiB returns the room that a file was observed to take, or 0.
+func (g *Given) FileMiB(d state.HostedDisk) int64 {
+	if h := g.Observed.Hosts[d.Host]; h != nil && !d.Pool.Shared {
+		return h.Written[d.Disk.Path]
+	}
+	return g.Observed.Written[d.Disk.Path]
+}
+
 // HeldMiB returns at most how much data a copy of a disk in a thin pool gets, from its own file and from its bases.
 func (g *Given) HeldMiB(d state.HostedDisk) int64 {
-	written := g.Observed.Written
-	if h := g.Observed.Hosts[d.Host]; h != nil && !d.Pool.Shared {
-		written = h.Written
-	}
-	own, below := written[d.Disk.Path], int64(0)
-	for _, base := range g.BasesOf(d) {
-		below += written[base]
+	own, below := g.FileMiB(d), int64(0)
+	for _, file := range g.BasesOf(d) {
+		if file != d.Disk.Path {
+			below += g.FileMiB(state.HostedDisk{Host: d.Host, Pool: d.Pool, Disk: state.Disk{Path: file}})
+		}
 	}
 	return max(own, min(own+below, d.Disk.MiB()))
 }

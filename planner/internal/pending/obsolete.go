@@ -19,10 +19,8 @@ func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *s
 		h := hosts.Get(op.Subject())
 		return h == nil || (op.Action == state.ClaimHost) != (h.Spec != nil)
 	}
-	if op.Kind == state.ForRestart { // It stands and falls with its restart; see isUnawaited.
-		return false
-	}
-	if op.Action == state.Barrier { // The record withdraws it with the last of its dependents.
+	// The first stands and falls with its restart; see isUnawaited. The record withdraws a barrier with its last dependent.
+	if op.Kind == state.ForRestart || op.Action == state.Barrier {
 		return false
 	}
 	if op.Action == state.CheckReady {

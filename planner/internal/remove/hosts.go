@@ -151,9 +151,10 @@ func adviseOnImages(given *input.Given, h *fleet.Host, held []string) (advice []
 		}
 	}
 	if i := slices.IndexFunc(held, func(a string) bool { return spec.Address(a).Kind() == "snapshot" }); i >= 0 &&
-		!given.Options.Destroy {
+		!given.Options.Destroy && len(given.Spec.Hosts) > 0 {
 		advice = slices.Insert(advice, 0, fmt.Sprintf(`To keep a snapshot, first put the host back with `+
-			`mode = "drain", and run %s.`, advise.Command("snapshot move -to HOST %s", held[i])))
+			`mode = "drain", and run %s.`,
+			advise.Command("snapshot move -to %s %s", given.Spec.Hosts[0].Name, held[i])))
 	}
 	if isSilent(h) {
 		advice = slices.Insert(advice, 0, h.Name()+" doesn't answer, and nothing can be saved from it until it does.")

@@ -340,6 +340,8 @@ func (r *restorer) describe() []string {
 			return !r.given.State.GoesBackTo(op, p)
 		}) && !r.inst.IsLostWithHost() {
 			text += "; nothing is copied"
+		} else if r.given.State.IsLeftBehind(r.job.Snapshot) {
+			text += "; it has stayed behind, and is copied in full"
 		}
 		return append([]string{text}, r.describeSystem()...)
 	}

@@ -55,6 +55,11 @@ func VolumeOnRequest(given *input.Given, volumes *volume.Ledger, out *draft.Draf
 	if create := out.FindJob(state.CreateVolume, v.Address); create != nil {
 		j.WaitFor(create)
 	}
+	if s := job.Snapshot; s != nil && slices.ContainsFunc(s.Parts, func(p state.SnapshotPart) bool {
+		return given.State.GoesBackTo(&j.Op, p)
+	}) {
+		from += "; nothing is copied"
+	}
 	out.Track(v.Address, out.Add(j, &plan.Change{
 		Address: v.Address, Name: v.Address.Short(), Action: plan.ActRestoreBackup, From: host, Reason: j.Op.Reason,
 		Details: []string{

@@ -17,6 +17,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+const isThere = "it is there already"
+
 // mover plans the moves of snapshots. No other job waits for one, so a snapshot never holds up its guest.
 type mover struct {
 	given  *input.Given
@@ -27,6 +29,7 @@ type mover struct {
 	after   state.State                   // has the guests and volumes where the plan's jobs leave them
 	moves   map[spec.Address][]*draft.Job // those jobs, by guest and volume
 	last    map[spec.Address]*draft.Job   // the move of each one's latest snapshot so far
+	counted map[string]bool // the bases that move, or whose data is counted already
 	planned map[string]int64              // the bytes that arrive, by the key of their pool
 }
 
@@ -39,6 +42,7 @@ func Move(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *
 	m := &mover{
 		given: given, hosts: hosts, future: future, out: out, after: given.State,
 		moves: map[spec.Address][]*draft.Job{}, last: map[spec.Address]*draft.Job{}, planned: map[string]int64{},
+		counted: map[string]bool{},
 	}
 	for _, j := range out.Jobs {
 		m.noteJob(j)
@@ -49,6 +53,9 @@ func Move(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *
 		for _, s := range given.State.Snapshots.All() {
 			if asks[s.Address] != nil || m.follows(s) {
 				all = append(all, s)
+				for _, p := range s.Parts {
+					m.counted[p.Disk.Path] = true
+				}
 			}
 		}
 	}
@@ -57,6 +64,8 @@ func Move(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *
 	left := map[[2]string][]spec.Address{} // by the guest or volume, and the reason
 	for _, s := range all {
 		switch why := m.plan(s, asks[s.Address]); {
+		case why == isThere:
+			out.Warn(plan.Message{Code: plan.CodeStaysBehind, Address: s.Address, Summary: string(s.Address) + " is there already"})
 		case why != "" && asks[s.Address] != nil:
 			out.Fail(plan.Message{Code: plan.CodeStaysBehind, Address: s.Address, Blocks: true,
 				Summary: fmt.Sprintf("%s can't be moved: %s", s.Address, why)})
@@ -195,7 +204,7 @@ func (m *mover) chooseHost(op *state.Operation, named spec.Address) (why string)
 		op.To, op.Move, op.Named = m.hosts.All[at].Address(), s.AsItIs(), true
 	}
 	if len(op.Move.Moving(op.To)) == 0 {
-		return "it is there already"
+		return isThere
 	}
 	return ""
 }
@@ -215,6 +224,8 @@ func (m *mover) check(op *state.Operation) (bytes int64, why string) {
 		needed, key, room := cmp.Or(p.UsedBytes(), p.Of.Bytes), state.PoolKey(op.To, pool), host.Pool(pool)
 		if !pool.Traits().Thin {
 			needed = p.Disk.Bytes
+		} else if p.IsBase() {
+			needed += m.measureBelow(state.HostedDisk{Host: s.Host, Pool: p.Pool, Disk: p.Disk}, pool)
 		}
 		switch left := room.UnwrittenMiB()<<20 - planned[key]; {
 		case room.Room.SizeMiB == 0 || host.Barred[pool.Dir()] != "":
@@ -227,6 +238,21 @@ func (m *mover) check(op *state.Operation) (bytes int64, why string) {
 	}
 	m.planned = planned
 	return bytes, ""
+}
+
+// measureBelow returns the bytes that the copy of a base gets from other bases. If it stays an overlay, only those
+// count that don't move, and only once.
+func (m *mover) measureBelow(base state.HostedDisk, into state.Pool) (bytes int64) {
+	if !into.Traits().Overlays {
+		return (m.given.HeldMiB(base) - m.given.FileMiB(base)) << 20
+	}
+	for _, file := range m.given.BasesOf(base) {
+		if !m.counted[file] {
+			m.counted[file], base.Disk.Path = true, file
+			bytes += m.given.FileMiB(base) << 20
+		}
+	}
+	return bytes
 }
 
 func (m *mover) whyStays(op *state.Operation) string {

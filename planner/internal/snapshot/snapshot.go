@@ -201,9 +201,9 @@ func discard(given *input.Given, out *draft.Draft, s *state.DiskSnapshot, reason
 	const promise = "kept in the trash for 24h"
 	details := []string{"its file is " + promise}
 	if slices.ContainsFunc(s.Parts, state.SnapshotPart.IsBase) {
-		details = append(details, "what was written since is then merged into it")
+		details = append(details, "a merge then gives its room back")
 		if h := given.Observed.Hosts[s.Host]; h != nil && estimate.RewritesReplicas(h.Inventory) {
-			details[1] += ", which AppArmor makes a copy of the whole disk"
+			details[1] = "under AppArmor, its room comes back once the later snapshots are gone, and that may copy the whole disk"
 		}
 	}
 	out.Discard = append(out.Discard, s.Address)

@@ -86,6 +86,12 @@ func (c *conn) ResizeDisk(ctx context.Context, uuid, file string, bytes int64) e
 		if err := t.w.connectDisks(c.host, file); err != nil {
 			return err
 		}
+		if below := t.w.findFile(c.host, f.BackingPath); below.volume != nil && bytes > f.Bytes {
+			// A mark that lies in files of two sizes can't be read.
+			f.Marks = strings.Join(slices.DeleteFunc(strings.Fields(f.Marks), func(mark string) bool {
+				return slices.Contains(strings.Fields(below.Marks), mark)
+			}), " ")
+		}
 		t.resize(f, bytes)
 		return nil
 	})

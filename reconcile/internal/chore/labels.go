@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -69,12 +70,13 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 			}
 		}
 	}
+	holders := sync.OnceValue(st.Holders)
 	for _, trash := range st.Trash.All() {
 		if trash.Doubted { // A takeover needs the label to find out whether the entry was undeleted.
 			continue
 		}
 		// Without its seal, a takeover knows that the base is no snapshot. An operation may still need to know which it was.
-		if trash.Seal != "" && st.OperationOn(state.OwnerOfFile(trash.Disks[0].Path)) == nil {
+		if trash.Seal != "" && st.OperationOn(state.OwnerOfFile(trash.Disks[0].Path)) == nil && holders()(trash) == "" {
 			p := at(trash.Host, trash.Pool)
 			p.seals = append(p.seals, disk.At(trash.Host, trash.Pool, trash.Disks[0].Path).Seal(trash.Seal).Name)
 		}

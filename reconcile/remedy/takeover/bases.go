@@ -9,11 +9,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
-// findUnsealed returns the name of a base of a snapshot that is known to lack its seal, or "".
+// findUnsealed returns the name of a base of a snapshot that is there without its seal, or "". If the file is
+// missing too, its pool may only be unmounted.
 func (t *takeover) findUnsealed(s *state.DiskSnapshot) string {
 	for _, p := range s.Parts {
 		base, pool := disk.At(s.Host, p.Pool, p.Disk.Path), t.pools[state.PoolKey(s.Host, p.Pool)]
-		if p.IsBase() && pool != nil && pool.files[base.Seal(p.Seal).Name].Name == "" {
+		if p.IsBase() && pool != nil && pool.files[base.Name].Name != "" && pool.files[base.Seal(p.Seal).Name].Name == "" {
 			return base.Name
 		}
 	}

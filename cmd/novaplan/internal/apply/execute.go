@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/progress"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/render"
@@ -101,6 +102,9 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 		if behind || err != nil {
 			a.leftOut = append(a.leftOut, "not every replica was updated")
 		}
+		if a.command == "apply" {
+			a.mergeSnapshots(interruptible)
+		}
 	}
 	if !a.opts.JSON {
 		r.Summarize(a.c, a.p.Session, render.About(a.c.Guests, a.p.Plan))
@@ -117,6 +121,16 @@ func (a *applier) finish(ctx context.Context, r Outcome) error {
 		return cli.ExitCode(cli.ExitFailure)
 	}
 	return a.checkNothingLeftOut()
+}
+
+// mergeSnapshots gives back the room of deleted snapshots, as a server does by itself.
+func (a *applier) mergeSnapshots(ctx context.Context) {
+	err := a.p.Session.Local.MergeSnapshots(ctx, func(base *state.Trash) {
+		a.c.Notef("Merging the deleted %s. Ctrl-C leaves that to the next apply.", base.Instance)
+	})
+	if err != nil && ctx.Err() == nil {
+		a.c.Warnf("clearing up: %v", err)
+	}
 }
 
 // checkNothingLeftOut fails if a command for the whole stack has left out work that was due. Cron sees only the exit

@@ -166,9 +166,9 @@ func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.
 	return c
 }
 
-// Housekeeping also completes a rotation of the key, as a server does by itself.
+// Housekeeping leaves out the merges of snapshots. It also completes a rotation of the key, as a server does by itself.
 func (c *Controller) Housekeeping(ctx context.Context) error {
-	failed := c.Controller.Housekeeping(ctx)
+	failed := c.BriefHousekeeping(ctx)
 	if c.writeDHCPFiles != nil {
 		failed = errors.Join(failed, c.writeDHCPFiles())
 	}

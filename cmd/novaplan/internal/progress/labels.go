@@ -41,6 +41,8 @@ func (l Labels) Subject(o *wire.Operation) string {
 		return o.Instance
 	case o.Volume != "":
 		return o.Volume
+	case o.Snapshot != "":
+		return o.Snapshot
 	case o.Action == string(state.TendBackups):
 		return o.Action
 	case o.Action == string(state.Barrier):
@@ -63,7 +65,7 @@ func (l Labels) action(o *wire.Operation) string {
 	switch {
 	case o.Image != "":
 		return text + " " + o.Image
-	case o.Instance == "" && o.Volume == "":
+	case o.Instance == "" && o.Volume == "" && (o.Snapshot == "" || o.From == o.To):
 		return text
 	case o.From != "" && o.To != "" && o.Action != string(state.RestoreVolume):
 		return text + " " + l.host(o.From) + " -> " + l.host(o.To)

@@ -139,6 +139,8 @@ func (t *planText) groupText(g *group) string {
 	switch {
 	case first.Action == "create" && first.To != "", first.Action == "place-replica":
 		parts = append(parts, t.fleet.destinations(g.rows))
+	case first.Action == "move-snapshot" && first.To != "":
+		parts = append(parts, t.origins(g.rows)+" -> "+t.hostNames(g.rows, func(c *wire.Change) string { return c.To }))
 	case first.Action == "adopt":
 		parts = append(parts, "on "+t.fleet.name(first.To))
 	case first.From != "":

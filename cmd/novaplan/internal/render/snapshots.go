@@ -40,7 +40,7 @@ func Snapshots(w, notes io.Writer, s *wire.Status, o Options) error {
 	if err := t.Write(w, notes); err != nil || left == nil {
 		return err
 	}
-	_, err := fmt.Fprintf(notes, "Left behind by a move: %s. %s brings one to its guest or volume.\n",
+	_, err := fmt.Fprintf(notes, "Not with their guest or volume: %s. %s brings one there.\n",
 		phrase.List(left, 8), advise.Command("snapshot move %s", spec.Address(left[0])))
 	return err
 }

@@ -444,7 +444,12 @@ func trashOwners(s *wire.Status) string {
 		parts = append(parts, "disks of "+Count(n, "instance"))
 	}
 	if n := len(snapshots); n > 0 {
-		parts = append(parts, Count(n, "discarded snapshot"))
+		isKept := func(one wire.DiskSnapshot) bool { return snapshots[one.Address] }
+		if slices.ContainsFunc(s.Snapshots, isKept) {
+			parts = append(parts, "old files of "+Count(n, "snapshot"))
+		} else {
+			parts = append(parts, Count(n, "discarded snapshot"))
+		}
 	}
 	if volumes > 0 {
 		parts = append(parts, Count(volumes, "volume"))

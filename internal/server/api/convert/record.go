@@ -24,6 +24,9 @@ func FromOperation(o *state.Operation) wire.Operation {
 	if o.Volume != nil {
 		w.Volume = string(o.Volume.Address)
 	}
+	if o.Move != nil {
+		w.Snapshot = string(o.Subject())
+	}
 	return w
 }
 

@@ -122,7 +122,7 @@ declare namespace wire {
 
   interface Operation {
     id: string; action: string; kind?: string; name?: string; instance?: string; volume?: string; image?: string;
-    from?: string; to?: string; phase: string; error?: string; forced?: boolean;
+    snapshot?: string; from?: string; to?: string; phase: string; error?: string; forced?: boolean;
     reason: Reason; request?: string; approved: string; started?: string; ended?: string; upkeep?: boolean;
   }
   interface Operations { operations: Operation[]; total: number }

@@ -328,7 +328,7 @@ func powerCut(f fleet) {
 
 // changedDisks gives a confined QEMU files that it didn't start with: a snapshot's copy, and a volume.
 func changedDisks(f fleet) {
-	f.run("snapshot", web)
+	f.run("snapshot", "-all-disks=false", web)
 	f.write("volume.np.hcl", "volume \"data\" {\n  size = \"16MiB\"\n  pool = pool.nfs\n}\n")
 	before := f.read(f.path("db.np.hcl"))
 	f.write("db.np.hcl", strings.Replace(before, "backup {", "attach { volume = volume.data }\n  backup {", 1))

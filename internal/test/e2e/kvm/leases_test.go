@@ -145,7 +145,7 @@ func choresUnderLeases(f fleet) {
 	f.setCounter("db", "pool = pool.nfs", "host = host.kvm1", backup)
 	f.apply()
 	f.run("migrate", "-to", "kvm1", web)
-	f.run("snapshot", web)
+	f.run("snapshot", "-all-disks=false", web)
 	f.run("backup", db)
 
 	f.write("volume.np.hcl", "volume \"data\" {\n  size = \"16MiB\"\n  pool = pool.nfs\n}\n")

@@ -89,7 +89,7 @@ func killsInGroups(f fleet) {
 	try("/dev/own", 'b', 'c', "migrate", "-cold", address)
 	declare("pool = pool.san")
 	try("/dev/san", 'c', 'd', "apply")
-	try("/dev/san", 'd', 'e', "snapshot", "-name", "before", address)
+	try("/dev/san", 'd', 'e', "snapshot", "-all-disks=false", "-name", "before", address)
 	try("/dev/san", 'e', 'f', "migrate", address)
 	try("/dev/san", 'd', 'g', "restore", "-snapshot", "before", address)
 	try("/dev/san", 0, 'h', "rebuild", address)

@@ -33,7 +33,7 @@ const runningByInstance = memo((/** @type {wire.Operation[]} */ operations) =>
 export const runningOn = (address) => runningByInstance(recentOperations()).get(address);
 
 /** @param {wire.Operation} o */
-export const subjectOf = (o) => o.instance ?? o.volume ?? o.image ?? o.to ?? o.from;
+export const subjectOf = (o) => o.instance ?? o.volume ?? o.snapshot ?? o.image ?? o.to ?? o.from;
 
 /** Returns the name of an operation as the command line has it. @param {wire.Operation} operation */
 export function verbOf({ action, kind, name = action === 'backups' && kind ? kind : action }) {
