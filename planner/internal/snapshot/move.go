@@ -29,7 +29,7 @@ type mover struct {
 	after   state.State                   // has the guests and volumes where the plan's jobs leave them
 	moves   map[spec.Address][]*draft.Job // those jobs, by guest and volume
 	last    map[spec.Address]*draft.Job   // the move of each one's latest snapshot so far
-	counted map[string]bool // the bases that move, or whose data is counted already
+	counted map[string]bool               // the bases that move, or whose data is counted already
 	planned map[string]int64              // the bytes that arrive, by the key of their pool
 }
 
