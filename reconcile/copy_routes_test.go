@@ -71,9 +71,10 @@ var routeStories = []string{
 	"dir|dir lvm: guest with volume, snapshot volume, second guest, [volume from snapshot on kvm2]",
 	"dir|nfs|ceph|dir lvm|dir ceph|ceph dir: guest, snapshot, [guest from snapshot on kvm2]",
 	"dir|nfs|lvm|ceph: guest, snapshot, [restore snapshot]",
-	"dir|lvm: guest, snapshot, go to kvm2, [restore snapshot]",
-	"dir: guest, snapshot, go to kvm2, no route, [restore snapshot]",
-	"dir dir2|dir ceph|dir lvm|ceph dir|lvm dir: guest, snapshot, change pool, [restore snapshot]",
+	"dir|lvm: guest, snapshot, [move snapshot], restore snapshot",
+	"dir|lvm: guest, snapshot, move snapshot, [restore snapshot]",
+	"dir: guest, snapshot, move snapshot, no route, [restore snapshot]",
+	"dir dir2|dir ceph|dir lvm|ceph dir|lvm dir: guest, snapshot, [change pool], restore snapshot",
 
 	// Backups. The second one is incremental, if the pool allows that.
 	"dir: guest, backups in pool, [back up], restore backup",
@@ -289,6 +290,9 @@ var routeSteps = map[string]func(*routeFleet){
 	"snapshot":         func(f *routeFleet) { f.asks, f.earlier = []plan.Ask{takeGold}, f.data },
 	"back up":          func(f *routeFleet) { f.asks, f.earlier = []plan.Ask{backUp}, f.data },
 
+	"move snapshot": func(f *routeFleet) {
+		f.asks = []plan.Ask{{Action: plan.AskMoveSnapshot, Instance: "snapshot.gold", Host: "kvm2"}}
+	},
 	"snapshot volume":              (*routeFleet).snapshotVolume,
 	"volume from snapshot":         (*routeFleet).copySnapshot,
 	"volume from snapshot on kvm2": func(f *routeFleet) { f.copySnapshot(); f.attachToSecond("volume.copy") },

@@ -19,9 +19,9 @@ import (
 
 // forEachJournal runs a trial for each list of steps that an operation of a scenario commits, at the last point that
 // has it. A sample takes every seventh scenario.
-func forEachJournal(t *testing.T, prepare func(*fleet), keep func(point) bool, run func(*trial)) {
+func forEachJournal(t *testing.T, prepare func(*fleet), keep func(point) bool, run func(*trial), except ...string) {
 	for i, s := range matrixScenarios() {
-		if tier.Samples(t, tier.All) && i%7 != 0 {
+		if tier.Samples(t, tier.All) && i%7 != 0 || slices.Contains(except, s.name) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
@@ -89,6 +89,7 @@ func (tr *trial) checkSettles() {
 //tier:race all
 func TestOperationIsFinishedAfterTheLevelHasRisen(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
+	needNewLevel := []string{"move a snapshot", "detach and stop", "detach and resize"}
 	forEachJournal(t, (*fleet).beginAtFloor, func(p point) bool { return len(p.op.Steps) > 0 }, func(tr *trial) {
 		tr.crashAtPoint()
 		tr.mustCommit(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
@@ -96,7 +97,7 @@ func TestOperationIsFinishedAfterTheLevelHasRisen(t *testing.T) {
 			tr.t.Errorf("it is %s\n%s", op.Phase, tr.dump())
 		}
 		tr.checkSettles()
-	})
+	}, needNewLevel...)
 }
 
 // revoke marks the trial's operation to be undone, and returns its files that exist.

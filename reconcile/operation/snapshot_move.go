@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -188,8 +189,11 @@ func verifyMovedParts(ctx context.Context, r *Runner) error {
 
 func (r *Runner) verifyMovedPart(ctx context.Context, p journal.MovedPart, moved *state.SnapshotPart) error {
 	if !p.StaysBase {
-		read, err := r.verifyCopy(ctx, p.To, moved.Disk, transfer.Pieces)
 		moved.First, moved.Seal, moved.Used = p.Key(), "", 0
+		if p.Pool.Traits().Files && disk.AreFiles(p.To.Pool) && strings.HasPrefix(p.Of.Digest, state.PieceDigestPrefix) {
+			return nil // The copy was compared with that checksum.
+		}
+		read, err := r.verifyCopy(ctx, p.To, moved.Disk, transfer.Pieces)
 		moved.Of.Digest, moved.Of.FileBytes = read.Digest, read.FileBytes
 		if err != nil || disk.TraitsOf(p.To.Pool).Grows {
 			return err

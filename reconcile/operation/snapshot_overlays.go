@@ -64,6 +64,10 @@ func (r *Runner) mergeOverlays(ctx context.Context) error {
 	if r.op.Instance == "" || r.op.Snapshot.Overlaid == "" {
 		return nil
 	}
+	if r.undoErr != nil { // A seal may be left, and nothing may be written below one.
+		r.warn("its overlays stay until their pool works again")
+		return nil
+	}
 	err := r.guest().MergeLayers(ctx)
 	if errors.Is(err, hostwork.ErrMergedFileStays) {
 		err = asDefinite(err)
@@ -118,14 +122,16 @@ func (r *Runner) nameDiskFiles(ctx context.Context, areOverlaid bool) error {
 		if areOverlaid {
 			in.Disks[p.Index].Path, left = p.Overlay.Path(), p.From
 		}
+		var err error
 		if p.IsVolume() {
-			if err := r.moveLabel(ctx, left, in.Host, in.Disks[p.Index]); err != nil {
-				return err
-			}
+			err = r.moveLabel(ctx, left, in.Host, in.Disks[p.Index])
 		} else if !areOverlaid { // It may have the snapshot's label.
-			if err := r.deleteOldLabel(ctx, p.From); err != nil {
-				return err
-			}
+			err = r.deleteOldLabel(ctx, p.From)
+		}
+		if err != nil && (areOverlaid || ctx.Err() != nil || errors.Is(err, ErrLost)) {
+			return err
+		} else if err != nil { // Without a seal, the label of a snapshot counts for nothing.
+			r.warn("a label may be out of date: " + err.Error())
 		}
 	}
 	if r.op.Instance == "" {

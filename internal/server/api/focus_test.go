@@ -34,7 +34,7 @@ func TestAnswersAboutOneGuestDoNotGrowWithTheFleet(t *testing.T) {
 		}}))
 	}
 	for i, small := range sizes[0] {
-		if large := sizes[1][i]; large > small+100 { // Figures have more digits.
+		if large := sizes[1][i]; large > small+200 { // Figures have more digits, and times vary in length.
 			t.Errorf("answer %d has %d bytes among 4 guests, and %d among 60", i, small, large)
 		}
 	}
