@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
@@ -120,6 +121,29 @@ func TestOldDefinitionOfAGuestThatWasGivenBackIsNotAdopted(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Otherwise plans would advise a takeover, which would start the guest on its old disks.
+func TestDeadHostsDefinitionOfAGuestThatWasGivenBackIsRemoved(t *testing.T) {
+	tier.Of(t, tier.CI)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3, false)
+		f.startController()
+		defer f.kill()
+		backedUpOnFirst("adopted")(f)
+		loseAndRestore(f)
+		f.apply()
+		in := f.only()
+		f.spec.Instances, f.spec.Removed = nil, []spec.Removed{{From: in.Address.Block()}}
+		f.apply()
+		f.world.SetCondition("kvm1", sim.Up)
+		f.setMode(1, spec.ModeActive)
+		f.apply()
+		f.must(f.c.Housekeeping(t.Context()))
+		if _, err := f.openHost(1).GetDomain(t.Context(), in.UUID); err == nil || len(f.plan().Errors) > 0 {
+			t.Errorf("kvm1 has the domain: %t; the plan says %v", err == nil, f.plan().Errors)
+		}
+	})
 }
 
 // A migration gives each host that it tries the same generation, and the first may get its definition late.

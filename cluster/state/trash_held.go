@@ -175,3 +175,18 @@ func (t *transition) renewAwaitingTrash(before State) {
 		t.extendRetention(new(*trash), retention)
 	}
 }
+
+// IsLeftOfForgotten reports whether a domain with some disks on a host is an old definition of a guest that has left
+// them there and was then given back.
+func (st State) IsLeftOfForgotten(uuid string, host spec.Address, disks []string) bool {
+	if _, isForgotten := st.Forgotten.Get(uuid); !isForgotten {
+		return false
+	}
+	for _, trash := range st.Trash.All() {
+		if trash.UUID == uuid && trash.Host == host && !trash.Doubted &&
+			slices.ContainsFunc(trash.Disks, func(d Disk) bool { return slices.Contains(disks, d.Path) }) {
+			return true
+		}
+	}
+	return false
+}

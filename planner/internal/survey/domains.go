@@ -110,7 +110,8 @@ func (l *Locator) reportUnrecorded(s hostedDomain) {
 	if len(l.draft.JobsOf(d.Address)) > 0 {
 		return
 	}
-	if (d.Power == observed.PowerOff || d.Power == observed.PowerSaved) && l.hasEnded(d.UUID) {
+	isOld := l.hasEnded(d.UUID) || l.given.State.IsLeftOfForgotten(d.UUID, s.host.Address(), d.Disks)
+	if (d.Power == observed.PowerOff || d.Power == observed.PowerSaved) && isOld {
 		l.draft.Warn(plan.Message{Code: plan.CodeStaleCopy, Address: d.Address,
 			Summary: fmt.Sprintf("a definition of a former %s is left on %s (domain %s, off)",
 				d.Address, s.host.Name(), d.Name),

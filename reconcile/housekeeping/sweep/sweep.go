@@ -169,7 +169,7 @@ func (s *domainSweep) isStale(host spec.Address, d *observed.Domain) bool {
 		return d.Generation <= generation // A higher generation came back after the archive was saved.
 	}
 	_, over := s.st.Trash.Get(d.UUID)
-	return over || s.ended()[d.UUID]
+	return over || s.ended()[d.UUID] || s.st.IsLeftOfForgotten(d.UUID, host, d.Disks)
 }
 
 // undefineStale removes a stale definition. It first checks that the domain is still as observed and that no operation
