@@ -137,24 +137,48 @@ func (l *look) statTargets(
 	return infos, err
 }
 
-// poolsToList returns, by host, the pools to search for overlays. One host lists a shared pool for all.
+// poolsToList returns, by host, the pools to search for overlays. A file's own pool is listed by the host that deletes
+// the file, because another may have lost the share. One host lists any other shared pool for all.
 func (l *look) poolsToList(own map[string][]*Target) map[string][]hypervisor.Pool {
 	pools, listed := map[string][]hypervisor.Pool{}, map[hypervisor.Pool]bool{}
-	for _, host := range slices.Sorted(maps.Keys(own)) {
-		if l.unread[host] != nil || l.configDrivesOnly {
-			continue
+	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(own)), func(host string) bool {
+		return l.unread[host] != nil || l.configDrivesOnly
+	})
+	add := func(host string, p hypervisor.Pool) {
+		if TraitsOf(p).Overlays && !slices.Contains(pools[host], p) {
+			pools[host], listed[p] = append(pools[host], p), true
 		}
-		wanted := slices.Clone(l.gate.Pools)
+	}
+	for _, host := range hosts {
 		for _, f := range own[host] {
-			wanted = append(wanted, f.Pool)
+			add(host, f.Pool)
 		}
-		for _, p := range wanted {
-			if TraitsOf(p).Overlays && !(p.Shared && listed[p]) && !slices.Contains(pools[host], p) {
-				pools[host], listed[p] = append(pools[host], p), true
+	}
+	for _, host := range hosts {
+		for _, p := range l.gate.Pools {
+			if !p.Shared || !listed[p] {
+				add(host, p)
 			}
 		}
 	}
 	return pools
+}
+
+// doubtUnlisted keeps the disks of a shared pool that their host has seen, but not listed. It has lost the share in
+// between, and so hasn't seen their overlays either.
+func (l *look) doubtUnlisted(v Viewer, pool hypervisor.Pool, volumes []hypervisor.Volume) {
+	listed := map[string]bool{}
+	for i := range volumes {
+		listed[volumes[i].Name] = true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for f := range l.infos {
+		if f.Through.Name == v.Name && f.Pool == pool && pool.Shared && ownName().MatchString(f.Name) &&
+			MayBeOverlay(f.Name) && !listed[f.Name] {
+			l.doubts[f] = fmt.Errorf("%w: %s can't list its pool", ErrUnread, v.Name)
+		}
+	}
 }
 
 // findUsers notes the files of the batch that a host's domains, and the overlays in some of its pools, refer to.
@@ -168,6 +192,7 @@ func (l *look) findUsers(ctx context.Context, v Viewer, pools []hypervisor.Pool)
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) && !errors.Is(err, hypervisor.ErrState) {
 			return err // A pool that is missing or inactive isn't the file's own.
 		}
+		l.doubtUnlisted(v, pool, volumes)
 		for _, overlay := range volumes {
 			if overlay.BackingPath != "" && !mutant.ComparePaths {
 				refs = append(refs, reference{path: overlay.BackingPath, by: overlay.Path, overlay: l.fileAt(v, overlay.Path)})
