@@ -17,7 +17,10 @@ import (
 
 // correctedScripts has the scripts of the previous release that relied on a result which was wrong, or on something
 // that its manual doesn't show, each with that reason.
-var correctedScripts = map[string]string{"spellings": "it tests spellings that the manual doesn't show"}
+var correctedScripts = map[string]string{
+	"spellings":   "it tests spellings that the manual doesn't show",
+	"boot_volume": "it expects that a snapshot takes only the root disk, which the changelog revokes",
+}
 
 // hiddenFlag matches such a spelling in the other scripts, like backup -list for backup list.
 var hiddenFlag = regexp.MustCompile(`novaplan (backup|snapshot)( [^\n|]*?)? -(list|verify|scan|discard)\b`)

@@ -275,6 +275,7 @@ func (k *trial) account(status *wire.Status) {
 			isItsRBDSnapshot := strings.HasSuffix(l.path, "@"+path.Base(stem))
 			return l.host == f.host && (strings.HasPrefix(l.path, stem+".") || isItsRBDSnapshot)
 		}):
+		case path.Ext(name) == ".seal" && slices.Contains(known, hostFile{f.host, stem + ".qcow2"}):
 		case strings.HasPrefix(name, "np-image-") && slices.ContainsFunc(files, func(marker hostFile) bool {
 			return marker.host == f.host && strings.HasPrefix(marker.path, stem+".") && path.Ext(marker.path) == ".ok"
 		}):

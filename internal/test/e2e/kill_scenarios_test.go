@@ -395,8 +395,10 @@ func copyScenarios() []killScenario {
 					runs("snapshot", "delete", "before"), compares)(k)
 			}},
 		{name: "move-snapshot", sequence: "move-snapshot",
-			prepare: after(has(made), marks, runs("snapshot", "-name", "before", trialDB), works)(
-				"snapshot", "move", "-to", "kvm2", "before"),
+			prepare: func(k *trial) []string {
+				return after(has(made), marks, runs("snapshot", "-name", "before", trialDB), works)(
+					"snapshot", "move", "-to", k.hosts[1].Name, "before")(k)
+			},
 			then: inTurn(goesBack("root", "data"), runs("restore", "-snapshot", "before", trialDB),
 				runs("snapshot", "delete", "before"), compares)},
 		{name: "restore-elsewhere", sequence: "restore migrate", then: unfences,
