@@ -137,35 +137,35 @@ func (l *look) statTargets(
 	return infos, err
 }
 
-// poolsToList returns, by host, the pools to search for overlays. A file's own pool is listed by the host that deletes
-// the file, because another may have lost the share. One host lists any other shared pool for all.
+// poolsToList returns, by host, the pools to search for overlays. One host lists a shared pool for all. If possible it
+// is one that has just seen a file of the batch there, because another may have lost the share.
 func (l *look) poolsToList(own map[string][]*Target) map[string][]hypervisor.Pool {
 	pools, listed := map[string][]hypervisor.Pool{}, map[hypervisor.Pool]bool{}
 	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(own)), func(host string) bool {
 		return l.unread[host] != nil || l.configDrivesOnly
 	})
 	add := func(host string, p hypervisor.Pool) {
-		if TraitsOf(p).Overlays && !slices.Contains(pools[host], p) {
+		if TraitsOf(p).Overlays && !(p.Shared && listed[p]) && !slices.Contains(pools[host], p) {
 			pools[host], listed[p] = append(pools[host], p), true
 		}
 	}
 	for _, host := range hosts {
 		for _, f := range own[host] {
-			add(host, f.Pool)
+			if _, isSeen := l.infos[f]; isSeen {
+				add(host, f.Pool)
+			}
 		}
 	}
 	for _, host := range hosts {
 		for _, p := range l.gate.Pools {
-			if !p.Shared || !listed[p] {
-				add(host, p)
-			}
+			add(host, p)
 		}
 	}
 	return pools
 }
 
-// doubtUnlisted keeps the disks of a shared pool that their host has seen, but not listed. It has lost the share in
-// between, and so hasn't seen their overlays either.
+// doubtUnlisted keeps the disks of a shared pool that exist, but that a host hasn't listed. It may have lost the share,
+// and then hasn't seen their overlays either.
 func (l *look) doubtUnlisted(v Viewer, pool hypervisor.Pool, volumes []hypervisor.Volume) {
 	listed := map[string]bool{}
 	for i := range volumes {
@@ -174,7 +174,7 @@ func (l *look) doubtUnlisted(v Viewer, pool hypervisor.Pool, volumes []hyperviso
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for f := range l.infos {
-		if f.Through.Name == v.Name && f.Pool == pool && pool.Shared && ownName().MatchString(f.Name) &&
+		if f.Pool == pool && pool.Shared && ownName().MatchString(f.Name) &&
 			MayBeOverlay(f.Name) && !listed[f.Name] {
 			l.doubts[f] = fmt.Errorf("%w: %s can't list its pool", ErrUnread, v.Name)
 		}

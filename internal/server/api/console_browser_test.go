@@ -53,7 +53,11 @@ func (f consoleFixture) echoes(conn *websocket.Conn) (output string) {
 
 func (f consoleFixture) awaitClose(conn *websocket.Conn) (closed websocket.CloseError) {
 	f.t.Helper()
-	if _, message, err := conn.Read(f.t.Context()); !errors.As(err, &closed) {
+	_, message, err := conn.Read(f.t.Context())
+	for err == nil && len(message) == 0 {
+		_, message, err = conn.Read(f.t.Context())
+	}
+	if !errors.As(err, &closed) {
 		f.t.Fatalf("no close frame: %q, %v", message, err)
 	}
 	return closed
