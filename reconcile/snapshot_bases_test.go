@@ -278,6 +278,27 @@ func TestEvacuationKeepsTheWritesOfAnUnfinishedSnapshot(t *testing.T) {
 	})
 }
 
+func TestFailedSnapshotOnAShareIsMergedUnderAppArmor(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withChainedGuest(t, true, func(g *chainedGuest) {
+		g.confine()
+		g.kill()
+		await, release := g.holdAt(state.SnapshotOrBackup, "verify")
+		g.startController()
+		g.asks = []plan.Ask{takeAll}
+		ids := g.approve()
+		await()
+		g.write()
+		g.world.Inject(sim.Fault{Kind: sim.Fail, Method: "SetStamp", Times: 1})
+		release()
+		g.must(g.c.AwaitOperations(g.t.Context(), ids))
+		if layers := g.only().Layers; len(layers) > 0 || g.rec.State().Snapshots.Len() > 0 {
+			t.Errorf("it has the layers %v\n%s", layers, g.dump())
+		}
+		g.wantFiles(1)
+	})
+}
+
 func TestChainsEndAtTheirLimit(t *testing.T) {
 	tier.Of(t, tier.CI)
 	withChainedGuest(t, false, func(g *chainedGuest) {

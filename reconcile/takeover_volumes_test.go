@@ -376,3 +376,25 @@ func TestArchiveOlderThanTheEndOfAGuestThatBootsFromAVolume(t *testing.T) {
 		}
 	})
 }
+
+// A dead host has kept a former file of the volume, with its label.
+func TestTakeoverRevivesNoDeletedVolumeFromAFormerFile(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withChainedGuest(t, false, func(g *chainedGuest) {
+		v, _ := g.rec.State().Volumes.Get("volume.data[0]")
+		former, h, pool := *v, g.openHost(3), disk.HostPool(v.Pool)
+		g.volumes(1024)
+		g.apply()
+		g.sees = g.readAll()
+		former.Host, former.Instance = "host.kvm3", ""
+		_, err := h.EnsurePool(g.t.Context(), pool)
+		g.must(err)
+		_, err = disk.At(former.Host, v.Pool, v.Path).Create(g.t.Context(), h, v.Format, v.Bytes)
+		g.must(err)
+		g.must(operation.VolumeLabel(g.rec.State(), &former).Write(g.t.Context(), h, pool))
+		g.takeover()
+		if _, isTrashed := g.rec.State().Trash.Get(v.UUID); !isTrashed || g.rec.State().Volumes.Len() > 0 {
+			t.Errorf("the volume has come back\n%s", g.dump())
+		}
+	})
+}

@@ -69,7 +69,7 @@ func (g *Guest) mergeLayer(ctx context.Context, host spec.Address, d state.Disk,
 	if err := g.unsealBelow(ctx, top, l); err != nil {
 		return err
 	}
-	merged, err := g.commitLayer(ctx, host, l)
+	merged, err := g.commitLayer(ctx, top, l)
 	if err == nil && !merged {
 		var isSpare bool
 		if isSpare, err = g.judgeUnusedLayer(ctx, top, l); err == nil && !isSpare {
@@ -141,15 +141,15 @@ func (g *Guest) dropLayer(ctx context.Context, top disk.Ref, l state.Layer, merg
 		return err
 	}
 	// A late call may have given the guest the layer just before its deletion. From now on, none finds the file.
-	if _, err := g.commitLayer(ctx, top.Host, l); err != nil {
+	if _, err := g.commitLayer(ctx, top, l); err != nil {
 		return fmt.Errorf("%w: a late call may have given the guest the deleted file: %w", ErrFrozen, err)
 	}
 	return g.NoteLayer(ctx, state.NoteLayer{Layer: l, Gone: true})
 }
 
 // commitLayer merges a layer that the guest's domain has as a disk, and reports whether it had.
-func (g *Guest) commitLayer(ctx context.Context, host spec.Address, l state.Layer) (merged bool, err error) {
-	h, err := g.ClaimedHost(ctx, host)
+func (g *Guest) commitLayer(ctx context.Context, top disk.Ref, l state.Layer) (merged bool, err error) {
+	h, err := g.ClaimedHost(ctx, top.Host)
 	if err != nil {
 		return false, err
 	}
@@ -164,7 +164,7 @@ func (g *Guest) commitLayer(ctx context.Context, host spec.Address, l state.Laye
 	case d.Power == hypervisor.PowerSaved:
 		return false, fmt.Errorf("%w: %w while it is suspended; resume it first", ErrInvalid, ErrStaysOnLayer)
 	}
-	if err := g.CheckStamp(d, g.Instance.Generation+1, host); err != nil {
+	if err := g.CheckStamp(d, g.Instance.Generation+1, top.Host); err != nil {
 		return false, err
 	}
 	if err := h.EndCopy(ctx, g.Instance.UUID); err != nil {
@@ -176,7 +176,7 @@ func (g *Guest) commitLayer(ctx context.Context, host spec.Address, l state.Laye
 	if err := g.releaseLayer(ctx, l); err != nil {
 		return false, err
 	}
-	err = g.commitWhileRoomLasts(ctx, h, host, &d, l)
+	err = g.commitWhileRoomLasts(ctx, h, top, &d, l)
 	if err == nil || hypervisor.IsUnanswered(err) {
 		return err == nil, err
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/spec"
 )
 
 // A host that forbids commits merges a running guest's layer through a second copy of the disk, one disk at a time. A
@@ -54,7 +53,7 @@ func (g *Guest) FindRoomToFill(ctx context.Context, h hypervisor.Host, base disk
 
 // commitWhileRoomLasts is hypervisor.Layers.CommitLayer for the guest's domain d, which has the layer.
 func (g *Guest) commitWhileRoomLasts(
-	ctx context.Context, h hypervisor.Host, host spec.Address, d *hypervisor.Domain, l state.Layer,
+	ctx context.Context, h hypervisor.Host, at disk.Ref, d *hypervisor.Domain, l state.Layer,
 ) error {
 	commit := func(ctx context.Context) error { return h.CommitLayer(ctx, d.UUID, HostLayer(l), g.reportMerging) }
 	if forbids, err := ForbidsCommits(ctx, h); err != nil {
@@ -62,14 +61,14 @@ func (g *Guest) commitWhileRoomLasts(
 	} else if !forbids || !d.Power.Active() {
 		return commit(ctx)
 	}
-	top, err := g.ReadFile(ctx, disk.FileAt(host, l.Top))
+	top, err := g.ReadFile(ctx, at)
 	if err != nil {
 		return err
 	}
 	if top.BackingPath != l.Base { // It has its copy.
 		return commit(ctx)
 	}
-	room, err := g.FindRoomToMerge(ctx, h, disk.FileAt(host, l.Base), top.Allocated)
+	room, err := g.FindRoomToMerge(ctx, h, at.Sibling(disk.NameOf(l.Base)), top.Allocated)
 	if err != nil {
 		return err
 	}

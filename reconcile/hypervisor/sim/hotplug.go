@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -88,9 +89,9 @@ func (c *conn) ResizeDisk(ctx context.Context, uuid, file string, bytes int64) e
 		}
 		if below := t.w.findFile(c.host, f.BackingPath); below.volume != nil && bytes > f.Bytes {
 			// A mark that lies in files of two sizes can't be read.
-			f.Marks = strings.Join(slices.DeleteFunc(strings.Fields(f.Marks), func(mark string) bool {
-				return slices.Contains(strings.Fields(below.Marks), mark)
-			}), " ")
+			isBelow := func(mark string) bool { return slices.Contains(strings.Fields(below.Marks), mark) }
+			f.Marks = strings.Join(slices.DeleteFunc(strings.Fields(f.Marks), isBelow), " ")
+			maps.DeleteFunc(f.Dirty, func(mark string, _ uint32) bool { return isBelow(mark) })
 		}
 		t.resize(f, bytes)
 		return nil

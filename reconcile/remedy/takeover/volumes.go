@@ -86,6 +86,9 @@ func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 	if domain := t.fileUsers[v.Path]; domain != "" {
 		return false, "domain " + domain + " has it"
 	}
+	if trash, ok := t.st.Trash.Get(v.UUID); ok && trash.Volume != nil && !trash.Doubted {
+		return false, "the volume was deleted, and the trash has its last file"
+	}
 	if _, ok := l.in.files[path.Base(v.Path)]; !ok {
 		return false, "its file is gone"
 	}
