@@ -176,7 +176,7 @@ func (l *look) doubtUnlisted(v Viewer, pool hypervisor.Pool, volumes []hyperviso
 	for f := range l.infos {
 		if f.Pool == pool && pool.Shared && ownName().MatchString(f.Name) &&
 			MayBeOverlay(f.Name) && !listed[f.Name] {
-			l.doubts[f] = fmt.Errorf("%w: %s can't list its pool", ErrUnread, v.Name)
+			l.doubts[f] = fmt.Errorf("%w: %s doesn't find it in %s; mount that share there", ErrUnread, v.Name, pool.Path)
 		}
 	}
 }
