@@ -19,7 +19,7 @@ import (
 // that its manual doesn't show, each with that reason.
 var correctedScripts = map[string]string{
 	"spellings":   "it tests spellings that the manual doesn't show",
-	"boot_volume": "it expects that a snapshot takes only the root disk, which the changelog revokes",
+	"boot_volume": "it expects a snapshot of only the root disk; the changelog has the new default",
 }
 
 // hiddenFlag matches such a spelling in the other scripts, like backup -list for backup list.
