@@ -24,29 +24,33 @@ func TestWhoWasAwayIsBehind(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := inMemory(t)
 				g.dir = dir
-				leader := g.bootstrap("a", "b", "c")
-				absent := g.others(id(leader))[0]
-				g.waitUntil("all are abreast", func() bool { return !g.node(absent).Behind() && !leader.Behind() })
-				away.begin(g, absent)
-				propose(t, leader, inventory(1))
-				missed := leader.State().Index
-				time.Sleep(time.Minute) // raft backs off
-				if n := g.node(absent); n != nil && n.Behind() {
-					t.Error("it hears nobody, and is called behind")
-				}
-				away.end(g, absent)
-				back, seen := g.node(absent), false
-				g.waitUntil("it is abreast", func() bool {
-					_, leader := back.Leader()
-					behind, has := back.Behind(), back.State().Index
-					seen = seen || behind
-					if leader != "" && !behind && has < missed {
-						t.Fatalf("with entry %d of %d and a leader it isn't called behind", has, missed)
+				g.bootstrap("a", "b", "c")
+				// It can catch up between two looks, which proves nothing. It then goes away again.
+				for try, seen := 1, false; !seen; try++ {
+					if try > 10 {
+						t.Fatal("it never was seen behind")
 					}
-					return has >= missed && !behind
-				})
-				if !seen {
-					t.Error("it never was behind: this proves nothing")
+					leader := g.leader()
+					absent := g.others(id(leader))[0]
+					g.waitUntil("all are abreast", func() bool { return !g.node(absent).Behind() && !leader.Behind() })
+					away.begin(g, absent)
+					propose(t, leader, inventory(1))
+					missed := leader.State().Index
+					time.Sleep(time.Minute) // raft backs off
+					if n := g.node(absent); n != nil && n.Behind() {
+						t.Error("it hears nobody, and is called behind")
+					}
+					away.end(g, absent)
+					back := g.node(absent)
+					g.waitUntil("it is abreast", func() bool {
+						_, leader := back.Leader()
+						behind, has := back.Behind(), back.State().Index
+						seen = seen || behind
+						if leader != "" && !behind && has < missed {
+							t.Fatalf("with entry %d of %d and a leader it isn't called behind", has, missed)
+						}
+						return has >= missed && !behind
+					})
 				}
 			})
 		})
