@@ -61,9 +61,8 @@ func (s *simulation) checkSilence(truth sim.Truth, st state.State) {
 		s.silence.lasted[a] = lasted
 		if lasted >= lookDeadline {
 			for op := range st.Open() {
-				if op.Instance == a {
-					s.log("%s (%s) is %s, after %v; its limit: %v", op.ID, op.Action, op.Phase, op.After, st.OverLimit(op))
-				}
+				s.log("%s (%s of %s) is %s, after %v; its limit: %v",
+					op.ID, op.Action, op.Subject(), op.Phase, op.After, st.OverLimit(op))
 			}
 			s.failf("I10: %s %s, and for %s nothing has needed attention or been under way", a, unshown[a], lookDeadline)
 		}
@@ -98,7 +97,7 @@ func (s *simulation) checkStatus() {
 var showingKinds = []attention.Kind{
 	attention.Unreached, attention.Drift, attention.GuestDown, attention.Frozen, attention.DiskLost,
 	attention.NotReady, attention.RolloutHalted, attention.HostSilent, attention.Fencing, attention.Evacuation,
-	attention.StorageMissing, attention.CutOff,
+	attention.StorageMissing, attention.CutOff, attention.StopBroken,
 }
 
 // findUnshown returns the mismatches that nothing works on, and that no item shows: none about the guest, its host or
@@ -140,7 +139,8 @@ func (s *simulation) findUnshown(truth sim.Truth, in attention.Input) map[spec.A
 }
 
 // isNextInLine reports whether an approved operation of a guest comes after one that is being carried out, or shares
-// the limit of a host or a block with one. One that is pending for no such reason doesn't count as under way.
+// its guest, or the limit of a host or a block, with one. One that is pending for no such reason doesn't count as under
+// way.
 func isNextInLine(st state.State, a spec.Address) bool {
 	var waits func(id string) bool
 	waits = func(id string) bool {
@@ -148,8 +148,14 @@ func isNextInLine(st state.State, a spec.Address) bool {
 		if !ok || op.Phase.Final() {
 			return false
 		}
+		guest := op.Instance
+		if op.Volume != nil && guest == "" { // It gets the guest that has its volume when it starts.
+			if v, ok := st.Volumes.Get(string(op.Volume.Address)); ok {
+				guest = v.Instance
+			}
+		}
 		for other := range st.Open() {
-			if other.Phase != state.Pending && (other == op || sharesLimit(op, other)) {
+			if other.Phase != state.Pending && (other == op || sharesLimit(op, other) || guest != "" && other.Instance == guest) {
 				return true
 			}
 		}
