@@ -156,7 +156,9 @@ func (f *fleet) checkPlanSays(want string) {
 func (f *fleet) checkNoViolations() {
 	f.t.Helper()
 	for _, v := range f.world.Truth().Violations {
-		f.t.Fatalf("violation: %+v\n%s", v, f.dump())
+		if v.Kind != sim.OldDisk || !f.kept[v.Path] {
+			f.t.Fatalf("violation: %+v\n%s", v, f.dump())
+		}
 	}
 }
 
@@ -259,6 +261,7 @@ func (f *fleet) checkInvariants() {
 	for _, s := range st.Snapshots.All() {
 		for _, p := range s.AllParts() {
 			used[f.poolPrefix(p.Pool.Shared, s.Host)+p.Disk.Path] = true
+			used[f.poolPrefix(p.Pool.Shared, s.Host)+path.Dir(p.Disk.Path)+"/"+disk.StemOf(path.Base(p.Disk.Path))+".qcow2"] = true
 			used[f.poolPrefix(p.Pool.Shared, s.Host)+disk.At(s.Host, p.Pool, p.Disk.Path).Seal(p.Seal).Path()] = true
 		}
 	}

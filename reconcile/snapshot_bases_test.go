@@ -27,13 +27,19 @@ type chainedGuest struct {
 }
 
 func withChainedGuest(t *testing.T, shared bool, test func(*chainedGuest)) {
+	withChain(t, shared, func(f *fleet) {
+		f.wantInstances(1)
+		f.volumes(1024, 0)
+	}, test)
+}
+
+func withChain(t *testing.T, shared bool, declare func(*fleet), test func(*chainedGuest)) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &chainedGuest{fleet: newFleet(t, 3, shared), holds: map[string][]sim.Data{}}
 		g.world.UseExactMarks()
 		g.startController()
 		defer g.kill()
-		g.wantInstances(1)
-		g.volumes(1024, 0)
+		declare(g.fleet)
 		g.apply()
 		g.write()
 		test(g)
@@ -43,7 +49,7 @@ func withChainedGuest(t *testing.T, shared bool, test func(*chainedGuest)) {
 
 func (g *chainedGuest) write() {
 	g.round++
-	if !g.only().Stopped {
+	if len(g.spec.Instances) > 0 && !g.only().Stopped {
 		g.sees = g.writeAll(g.round)
 	}
 }
@@ -78,8 +84,8 @@ func (g *chainedGuest) drop(name string) string {
 
 func (g *chainedGuest) check(when string) {
 	g.t.Helper()
-	if got := g.readAll(); !slices.Equal(got, g.sees) {
-		g.t.Fatalf("%s it sees %v, want %v\n%s", when, got, g.sees, g.dump())
+	if len(g.spec.Instances) > 0 && !slices.Equal(g.readAll(), g.sees) {
+		g.t.Fatalf("%s it sees %v, want %v\n%s", when, g.readAll(), g.sees, g.dump())
 	}
 	for name, want := range g.holds {
 		s, ok := g.rec.State().Snapshots.Get("snapshot." + name)
@@ -102,7 +108,7 @@ func (g *chainedGuest) wantFiles(n int) {
 	for _, d := range g.world.Truth().Disks {
 		if strings.HasSuffix(d.Path, ".seal") {
 			seals = append(seals, d.Path)
-		} else if state.OwnerOfFile(d.Path) != "" && strings.HasSuffix(d.Path, ".qcow2") {
+		} else if d.Format == "qcow2" && !strings.Contains(d.Path, "/np-image-") {
 			disks = append(disks, d.Path)
 		}
 	}
@@ -115,9 +121,7 @@ func (g *chainedGuest) wantFiles(n int) {
 func TestSnapshotsCopyNothingAndGiveTheirRoomBack(t *testing.T) {
 	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 		withChainedGuest(t, power == spec.Stopped, func(g *chainedGuest) {
-			for _, method := range []string{"CopyVolume", "CopyDisk", "SendVolume"} {
-				g.world.Inject(sim.Fault{Kind: sim.Fail, Method: method, Times: 100})
-			}
+			g.forbidCopies()
 			first := g.disks()
 			for _, name := range []string{"a", "b", "c"} {
 				g.take(name)
@@ -149,7 +153,11 @@ func TestSnapshotsCopyNothingAndGiveTheirRoomBack(t *testing.T) {
 }
 
 func TestSnapshotsMakeNoBackupOrRoundAFullOne(t *testing.T) {
-	withChainedGuest(t, false, func(g *chainedGuest) {
+	checkCopiesGoOn(t, withChainedGuest)
+}
+
+func checkCopiesGoOn(t *testing.T, with func(*testing.T, bool, func(*chainedGuest))) {
+	with(t, false, func(g *chainedGuest) {
 		g.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 9, FullEvery: 9, Folder: "daily"}
 		g.spec.Instances[0].Replica = &spec.Replica{Interval: time.Minute}
 		g.apply()
@@ -314,16 +322,22 @@ func TestChainsEndAtTheirLimit(t *testing.T) {
 // Whatever is done in whatever order, each snapshot keeps its data, and deleting them all leaves one file for each disk.
 func TestRandomChains(t *testing.T) {
 	tier.Of(t, tier.CI)
-	for seed := range uint64(12) {
+	for seed := range uint64(24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			withChainedGuest(t, seed%2 == 0, func(g *chainedGuest) {
+			with := withChainedGuest
+			if seed >= 12 {
+				with = withAdoptedChain
+			}
+			with(t, seed%2 == 0, func(g *chainedGuest) {
 				if seed%3 == 0 {
 					g.confine()
 				}
 				random := rand.New(rand.NewPCG(seed, 0))
+				g.spec.Pools = append(g.spec.Pools,
+					spec.Pool{Address: "pool.other", Name: "other", Type: spec.PoolDir, Path: "/srv/other", Shared: seed%4 < 2})
 				var names []string
 				for n := range 30 {
-					switch at, deed := random.IntN(max(1, len(names))), random.IntN(12); {
+					switch at, deed := random.IntN(max(1, len(names))), random.IntN(13); {
 					case len(names) == 0 || deed < 4:
 						names = append(names, fmt.Sprint("s", n))
 						g.take(names[len(names)-1])
@@ -334,6 +348,9 @@ func TestRandomChains(t *testing.T) {
 						names = slices.Delete(names, at, at+1)
 					case deed < 10:
 						g.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.vm", Cold: n%2 == 0})
+					case deed < 11:
+						g.spec.Instances[0].Pool = g.spec.Pools[n%2].Address
+						g.apply()
 					default:
 						g.setPower([]spec.Power{spec.Running, spec.Stopped}[n%2])
 						g.apply()

@@ -175,3 +175,36 @@ func TestSnapshotsFollowIntoEachKindOfPool(t *testing.T) {
 		}
 	}
 }
+
+// A snapshot keeps the 6 GiB that its guest had written, and the guest's own file is empty.
+func TestRoomOfSnapshotsCounts(t *testing.T) {
+	tier.Of(t, tier.CI)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 2, false)
+		f.world = sim.New(sim.Options{GuestWrites: 6 << 30})
+		f.startController()
+		defer f.kill()
+		f.wantInstances(1)
+		f.applyOnFirst()
+		room := func() state.Room {
+			seen, err := f.c.Observe(t.Context(), nil)
+			f.must(err)
+			return state.RoomOf(f.rec.State().Desired, "host.kvm1", &seen.Hosts["host.kvm1"].Inventory, f.only().Pool)
+		}
+		before := room()
+		f.do(takeAll)
+		if lost := before.TotalMiB - room().TotalMiB; lost < 6<<10 {
+			t.Errorf("the pool has only %d MiB less for guests", lost)
+		}
+		f.setMode(1, spec.ModeDrain)
+		if bytes := f.plan().Summary.Bytes; bytes < 12<<30 {
+			t.Errorf("the guest and its snapshot are said to send %d MiB", bytes>>20)
+		}
+		f.setMode(1, spec.ModeActive)
+		f.do(plan.Ask{Action: plan.AskDiscard, Instance: "snapshot.all"})
+		f.setMode(1, spec.ModeDrain)
+		if bytes := f.plan().Summary.Bytes; bytes < 6<<30 {
+			t.Errorf("on a deleted snapshot, the guest is said to send %d MiB", bytes>>20)
+		}
+	})
+}

@@ -212,6 +212,13 @@ func (st State) refreshed(c *Refresh) *Instance {
 	if in.Found == nil || st.FormerDisk(in, c.Disks) != "" {
 		return nil
 	}
+	var files []string
+	for _, d := range c.Disks {
+		files = append(files, d.Path)
+	}
+	if in.compareDisks(files, nil).hidesOverlay() { // The host may have been read before a snapshot or a merge.
+		return nil
+	}
 	next := st.WithFound(in, new(c.Found), c.Disks)
 	next.Machine, next.CPU = c.Machine, c.CPU
 	if reflect.DeepEqual(next, in) {

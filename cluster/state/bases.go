@@ -31,6 +31,9 @@ func OwnerOfFile(file string) string {
 	return ""
 }
 
+// OwnerUUID returns the UUID of the guest or volume that a base belongs to.
+func (d *Disk) OwnerUUID() string { return cmp.Or(d.Owner, OwnerOfFile(d.Path)) }
+
 // IsBase reports whether the part is the former file of its disk, and no copy.
 func (p SnapshotPart) IsBase() bool { return p.Seal != "" }
 
@@ -39,7 +42,13 @@ func (p SnapshotPart) Key() string { return cmp.Or(p.First, p.Seal, path.Base(p.
 
 // Returns reports whether a disk of an owner can go back to the part without a copy, as an overlay in a pool of a host.
 func (p SnapshotPart) Returns(s *DiskSnapshot, owner string, host spec.Address, pool Pool) bool {
-	return p.IsBase() && OwnerOfFile(p.Disk.Path) == owner && PoolKey(s.Host, p.Pool) == PoolKey(host, pool)
+	return p.IsBase() && p.Disk.OwnerUUID() == owner && PoolKey(s.Host, p.Pool) == PoolKey(host, pool)
+}
+
+// Continues reports whether a disk of the part's owner may stand on the part. Each disk of an adopted guest has its own
+// lineage.
+func (p SnapshotPart) Continues(d Disk) bool {
+	return p.Disk.FirstPath == "" || p.Disk.FirstPath == d.lineage()
 }
 
 // Overlays reports whether a disk of the guest is to go on in an overlay, while the snapshot keeps its file.
@@ -50,27 +59,36 @@ func (s *DiskSnapshot) Overlays(name string) bool {
 // TrashedBases yields the bases of discarded snapshots.
 func (st State) TrashedBases() iter.Seq2[string, *Trash] { return st.Trash.Prefix(basePrefix) }
 
-// Bases yields the host, pool and path of every base.
-func (st State) Bases() iter.Seq[HostedDisk] {
-	return func(yield func(HostedDisk) bool) {
+// Base is the file of a base, and the bytes that it takes. Hosts aren't asked for those, because it doesn't change.
+type Base struct {
+	HostedDisk
+	Used int64
+}
+
+// Bases yields every base. One whose room isn't known counts as full.
+func (st State) Bases() iter.Seq[Base] {
+	return func(yield func(Base) bool) {
 		for _, s := range st.Snapshots.All() {
 			for _, p := range s.Parts {
-				if p.IsBase() && !yield(HostedDisk{s.Host, p.Pool, p.Disk}) {
+				if p.IsBase() && !yield(Base{HostedDisk{s.Host, p.Pool, p.Disk}, cmp.Or(p.Used, p.Disk.Bytes)}) {
 					return
 				}
 			}
 		}
 		for _, trash := range st.TrashedBases() {
-			if !yield(HostedDisk{trash.Host, trash.Pool, trash.Disks[0]}) {
+			if d := trash.Disks[0]; !yield(Base{HostedDisk{trash.Host, trash.Pool, d}, cmp.Or(trash.Used, d.Bytes)}) {
 				return
 			}
 		}
 	}
 }
 
-// Lineage returns what a disk's file has in common with its bases in the same pool, or "" if it can have none. The names
-// of those files begin with their owner and the first letter of their role.
+// Lineage returns what a disk's file has in common with its bases in the same pool, or "" if it can have none. Unless the
+// guest is adopted, the names of those files begin with their owner and the first letter of their role.
 func (d HostedDisk) Lineage() string {
+	if d.Disk.Found || d.Disk.FirstPath != "" {
+		return PoolKey(d.Host, d.Pool) + d.Disk.lineage()
+	}
 	owner := OwnerOfFile(d.Disk.Path)
 	if owner == "" {
 		return ""
@@ -79,19 +97,19 @@ func (d HostedDisk) Lineage() string {
 	return PoolKey(d.Host, d.Pool) + owner + rest[:min(2, len(rest))]
 }
 
-// BasesByLineage returns the paths of each disk's bases, on any branch.
-func (st State) BasesByLineage() map[string][]string {
-	all := map[string][]string{}
+// BasesByLineage returns each disk's bases, on any branch.
+func (st State) BasesByLineage() map[string][]Base {
+	all := map[string][]Base{}
 	for base := range st.Bases() {
-		all[base.Lineage()] = append(all[base.Lineage()], base.Disk.Path)
+		all[base.Lineage()] = append(all[base.Lineage()], base)
 	}
 	return all
 }
 
-// BaseAmong returns the path of a base that is one of some disks, or "".
-func (st State) BaseAmong(disks []Disk) string {
+// BaseAmong returns the path of a base that is one of an instance's disks, or "".
+func (st State) BaseAmong(in *Instance) string {
 	for base := range st.Bases() {
-		if hasFile(disks, base.Disk.Path) {
+		if slices.ContainsFunc(in.Disks, func(d Disk) bool { return in.Hosted(d).Key() == base.Key() }) {
 			return base.Disk.Path
 		}
 	}
@@ -102,7 +120,7 @@ func (st State) BaseAmong(disks []Disk) string {
 func (st State) OwnersOf(op *Operation) (all []string) {
 	addSnapshot := func(s *DiskSnapshot) {
 		for _, p := range s.AllParts() {
-			all = append(all, OwnerOfFile(p.Disk.Path))
+			all = append(all, p.Disk.OwnerUUID())
 		}
 	}
 	recorded, _ := st.Instances.Get(string(op.Instance))
@@ -158,11 +176,11 @@ func (t *transition) recordOverlays(op *Operation, found *DiskSnapshot) {
 
 // replaceFile gives a disk another file with the same data and marks. instance is "" for a volume that none has.
 func (t *transition) replaceFile(instance spec.Address, old, file string) {
-	replaced := func(disks []Disk) []Disk {
-		disks = slices.Clone(disks)
-		for i := range disks {
-			if disks[i].Path == old {
-				disks[i].Path = file
+	replaced := func(in *Instance) []Disk {
+		disks := slices.Clone(in.Disks)
+		for i, d := range disks {
+			if d.Path == old {
+				disks[i] = in.InFile(d, file)
 			}
 		}
 		return disks
@@ -176,16 +194,17 @@ func (t *transition) replaceFile(instance spec.Address, old, file string) {
 			t.setReplica(next)
 		}
 		t.setLayers(in, slices.DeleteFunc(slices.Clone(in.Layers), func(l Layer) bool { return l.Top == file }))
-		t.editDisks(instance, replaced)
+		t.editDisks(instance, func([]Disk) []Disk { return replaced(in) })
 	}
 	if v := t.VolumeIn(old); v != nil {
 		t.editVolume(v.Address, func(v *Volume) { v.Path = file })
 	}
 	for _, op := range slices.Collect(t.Open()) {
-		if op.Phase == Pending && op.Build != nil && hasFile(op.Build.Disks, old) {
+		isSameFile := op.Instance == instance || OwnerOfFile(old) != "" // Other hosts may have a found name too.
+		if op.Phase == Pending && op.Build != nil && isSameFile && hasFile(op.Build.Disks, old) {
 			next := *op
 			next.Build = new(*op.Build)
-			next.Build.Disks = replaced(op.Build.Disks)
+			next.Build.Disks = replaced(op.Build)
 			t.setOperation(&next)
 		}
 	}
@@ -209,13 +228,16 @@ func (s *DiskSnapshot) IsSameAs(other *DiskSnapshot) bool {
 	return slices.EqualFunc(s.AllParts(), other.AllParts(), func(a, b SnapshotPart) bool { return a.Key() == b.Key() })
 }
 
-// TakesOverlays reports whether the guest's disks can go on in overlays. The owner of an adopted guest may count on the
-// names of its files, and a revert on those that an unconfirmed resize keeps.
-func (in *Instance) TakesOverlays() bool { return in.Found == nil && in.Kept == nil && !in.Rescued() }
+// TakesOverlays reports whether the guest's disks can go on in overlays. A revert counts on the names of the files that
+// an unconfirmed resize keeps, and libvirt's own snapshots on those of an adopted guest.
+func (in *Instance) TakesOverlays() bool {
+	return in.Kept == nil && !in.Rescued() && in.Lacks(CanChangePool) == nil
+}
 
 // TakesOverlay reports whether the file of a disk in a pool can become a base.
 func (d *Disk) TakesOverlay(pool Pool) bool {
-	return pool.Traits().Overlays && d.Format == pool.Traits().Format && !d.Volume.ReadOnly && OwnerOfFile(d.Path) != ""
+	return pool.Traits().Overlays && d.Format == pool.Traits().Format && !d.Volume.ReadOnly &&
+		(d.Found || OwnerOfFile(d.Path) != "")
 }
 
 // KeepsBases reports whether all members know snapshots that keep the files of their disks.
@@ -241,8 +263,8 @@ func (st State) GoesBackTo(op *Operation, p SnapshotPart) bool {
 		return p.Returns(s, op.Volume.UUID, op.To, op.Volume.Pool)
 	}
 	in, ok := st.Instances.Get(string(op.Instance))
-	return ok && in.Found == nil && slices.ContainsFunc(in.BackedUpDisks(), func(d NamedDisk) bool {
-		return (d.IsVolume() || d.Name == p.Of.Name) &&
+	return ok && slices.ContainsFunc(in.BackedUpDisks(), func(d NamedDisk) bool {
+		return (d.IsVolume() || d.Name == p.Of.Name) && p.Continues(d.Disk) && (p.Disk.Owner == "" || op.Action != Migrate) &&
 			p.Returns(s, cmp.Or(d.Volume.UUID, in.UUID), cmp.Or(op.To, in.Host), in.PoolOf(d.Disk))
 	})
 }

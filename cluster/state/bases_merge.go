@@ -35,7 +35,7 @@ type MergeBase struct {
 // WhyUnmergeable says why the record allows no merge into a base of the trash now, or returns "".
 func (st State) WhyUnmergeable(trash *Trash) string {
 	t := transition{State: st}
-	switch op := st.OperationOn(OwnerOfFile(trash.Disks[0].Path)); {
+	switch op := st.OperationOn(trash.Disks[0].OwnerUUID()); {
 	case trash.Doubted || !trash.Over(st.Time) || trash.Purged == nil && t.purgesSuspended():
 		return "it isn't due"
 	case st.Site.Holds():
@@ -129,9 +129,13 @@ func (t *transition) trashSpentPart(address, host spec.Address, p SnapshotPart) 
 }
 
 func (t *transition) trashOfPart(address, host spec.Address, p SnapshotPart, retention time.Duration) *Trash {
-	id := InstanceUUID(t.ClusterID, spec.Address(p.Disk.Path), 0) // No name is used for two files.
+	name := p.Disk.Path // novaplan uses no name for two files.
+	if OwnerOfFile(name) == "" {
+		name += p.Seal
+	}
+	id := InstanceUUID(t.ClusterID, spec.Address(name), 0)
 	trash := &Trash{
-		ID: id, Instance: address, UUID: id, Host: host, Pool: p.Pool, Disks: []Disk{p.Disk}, Seal: p.Seal,
+		ID: id, Instance: address, UUID: id, Host: host, Pool: p.Pool, Disks: []Disk{p.Disk}, Seal: p.Seal, Used: p.Used,
 		At: t.Time, Expires: t.Time.Add(retention),
 	}
 	if p.IsBase() {

@@ -127,6 +127,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	}
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)
+	t.noteUseOfBases(before)
 	if before != nil && found != nil && op.Recovery.LeavesPool() {
 		t.setInstance(op.Recovery.Relocate(before))
 	}

@@ -54,7 +54,7 @@ func (in *Instance) HasDisks(files []string) bool {
 //
 // A disk that was merely detached is none, and neither is a file of ours in the definition, which a late call leaves
 // there, unless it stands on a recorded disk. The record follows the definition of an adopted guest, except for its
-// volumes. A recorded Layer counts as its disk.
+// volumes and the overlays of its snapshots. A recorded Layer counts as its disk.
 func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
 	if mutant.RollBackSnapshot {
 		return nil
@@ -74,7 +74,7 @@ func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
 		return nil
 	}
 	c := in.compareDisks(use.Defined, use.Backing)
-	if adopted && c.hidesVolume(use.Backing) ||
+	if adopted && (c.hidesVolume(use.Backing) || c.hidesOverlay()) ||
 		!adopted && (c.overlaid || len(c.foreign) > 0 || c.lacksRoot && len(c.own) == 0) {
 		return c.pairs(c.foreign)
 	}

@@ -24,8 +24,10 @@ type Resolve struct {
 	Discarded []Instance `json:"discarded,omitempty"`
 	// Litter are the remaining files that go to the trash.
 	Litter []HostedDisk `json:"litter,omitempty"`
-	Why    string       `json:"why"` // a clause for the history
-	By     string       `json:"by,omitempty"`
+	// Spoiled are the snapshots whose bases are disks of Kept, or stand on those.
+	Spoiled []spec.Address `json:"spoiled,omitempty"`
+	Why     string         `json:"why"` // a clause for the history
+	By      string         `json:"by,omitempty"`
 }
 
 // HostedDisk is a file, and where it is.
@@ -69,6 +71,9 @@ func (t *transition) resolve(c *Resolve) *Refusal {
 	before := t.Trash
 	if refused := t.endResolved(c, op); refused != nil {
 		return refused
+	}
+	for _, snapshot := range c.Spoiled {
+		t.discardSnapshot(snapshot, snapshotRetention)
 	}
 	t.recordKept(c)
 	t.resolveLayers(old)

@@ -393,9 +393,13 @@ type Disk struct {
 	// Borrowed is set if a found disk isn't its guest's alone, or isn't a file: an ISO file, a read-only or shareable
 	// disk, a block device or an RBD image outside the declared pools. It is never deleted.
 	Borrowed bool `json:"borrowed,omitempty"`
-	// FirstPath is the path that an adopted guest's disk had before a restore or a move first gave it another. A backup
-	// finds the disk by it.
+	// FirstPath is the path that an adopted guest's disk had before novaplan first gave it another. A backup or a
+	// snapshot finds the disk by it.
 	FirstPath string `json:"first_path,omitempty"`
+	// Documented is the path that Found.Document has for the disk, if a snapshot or a merge has changed it since.
+	Documented string `json:"documented,omitempty"`
+	// Owner is set for a base of an adopted guest, and is the UUID of that; see OwnerUUID.
+	Owner string `json:"owner,omitempty"`
 }
 
 // NIC is one network interface with its assigned addresses.
@@ -458,10 +462,13 @@ type Trash struct {
 	// Newer is set if the guest went on with older disks after its host had died, so that the entry may have writes
 	// that exist nowhere else.
 	Newer bool `json:"newer,omitempty"`
-	// Seal is set if the only disk is the base of a snapshot; see SnapshotPart. Merge is set once a host may have
-	// written to it.
+	// Seal is set if the only disk is the base of a snapshot; see SnapshotPart for that and Used. Merge is set once
+	// a host may have written to it.
 	Seal  string    `json:"seal,omitempty"`
+	Used  int64     `json:"used,omitempty"`
 	Merge *MergeJob `json:"merge,omitempty"`
+	// LastUse is when an operation of its guest last ended, if HasFoundName.
+	LastUse time.Time `json:"last_use,omitzero"`
 	// Spent is set on a file that a snapshot has left by a move or a merge. The snapshot itself wasn't discarded.
 	Spent bool `json:"spent,omitempty"`
 }

@@ -38,6 +38,8 @@ type Target struct {
 	Shared bool
 	// IsSame reports whether the file is still the one that was given up. It is nil if the name proves that.
 	IsSame func(hypervisor.FileInfo) bool
+	// IsBase marks the base of a snapshot, which its pool is known to list, whatever its name.
+	IsBase bool
 	// Abandoned marks a temporary copy that has lain about for long enough to have users, like a disk.
 	Abandoned bool
 }

@@ -174,7 +174,7 @@ func (l *look) doubtUnlisted(v Viewer, pool hypervisor.Pool, volumes []hyperviso
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for f := range l.infos {
-		if f.Pool == pool && pool.Shared && ownName().MatchString(f.Name) &&
+		if f.Pool == pool && pool.Shared && (f.IsBase || ownName().MatchString(f.Name)) &&
 			MayBeOverlay(f.Name) && !listed[f.Name] {
 			l.doubts[f] = fmt.Errorf("%w: %s doesn't find it in %s; mount that share there", ErrUnread, v.Name, pool.Path)
 		}

@@ -38,12 +38,19 @@ func TrimExtension(name string) string {
 	return strings.TrimSuffix(name, path.Ext(name))
 }
 
-func labelName(image, tag string) string {
-	return TrimExtension(image) + "." + tag + labelSuffix
+// StemOf returns how the names of a file's labels and seals begin. They all begin with "np-", also for a found file.
+func StemOf(name string) string {
+	if stem := TrimExtension(name); strings.HasPrefix(stem, "np-") {
+		return stem
+	}
+	return fmt.Sprintf("np-found-%.8x", sha256.Sum256([]byte(name)))
 }
 
-// ImageOfLabel returns the name, without extension, of the image that a label belongs to. ok is false if name isn't a
-// label's.
+func labelName(image, tag string) string {
+	return StemOf(image) + "." + tag + labelSuffix
+}
+
+// ImageOfLabel returns the StemOf the image that a label belongs to. ok is false if name isn't a label's.
 func ImageOfLabel(name string) (image string, ok bool) {
 	base, ok := strings.CutSuffix(name, labelSuffix)
 	if !ok || len(base) < tagDigits+2 || base[len(base)-tagDigits-1] != '.' {
@@ -194,7 +201,7 @@ func listLabels(
 	var labels []string
 	for i := range volumes {
 		image, ok := ImageOfLabel(volumes[i].Name)
-		if ok && slices.ContainsFunc(images, func(name string) bool { return TrimExtension(name) == image }) {
+		if ok && slices.ContainsFunc(images, func(name string) bool { return StemOf(name) == image }) {
 			labels = append(labels, volumes[i].Name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -20,13 +21,14 @@ var ErrUnsealed = errors.New("it no longer holds that snapshot")
 
 // Seal refers to the seal that a snapshot with a token has for the base.
 func (at Ref) Seal(token string) Ref {
-	return at.Sibling(TrimExtension(at.Name) + "." + token + sealSuffix)
+	return at.Sibling(StemOf(at.Name) + "." + token + sealSuffix)
 }
 
 // SealsOf returns the tokens of a base's seals among the volumes of its pool.
 func SealsOf(base Ref, all []hypervisor.Volume) (tokens []string) {
+	stem := StemOf(base.Name) + "."
 	for _, v := range all {
-		rest, isOfBase := strings.CutPrefix(v.Name, TrimExtension(base.Name)+".")
+		rest, isOfBase := strings.CutPrefix(v.Name, stem)
 		if token, isSeal := strings.CutSuffix(rest, sealSuffix); isOfBase && isSeal {
 			tokens = append(tokens, token)
 		}
@@ -57,21 +59,27 @@ func Unseal(ctx context.Context, host Host, base Ref) error {
 	return err
 }
 
-// OverlayName returns the name of the file in which the n-th disk goes on after a snapshot:
+// OverlayName returns the name of a file that stands on a base, or is its copy:
 // np-<uuid>-<role><n>-g<generation>-<token>.qcow2.
-func OverlayName(uuid string, role hypervisor.DiskRole, n int, generation uint64, token string) string {
-	return MovedName(uuid, hypervisor.DiskRole(fmt.Sprint(role, n)), generation, token, CopyFormat)
+func OverlayName(base state.Disk, n int, generation uint64, token string) string {
+	role := RoleOf(NameOf(base.Path))
+	if base.Owner != "" {
+		role = state.RoleOverlay
+	}
+	return MovedName(base.OwnerUUID(), hypervisor.DiskRole(fmt.Sprint(role, n)), generation, token, CopyFormat)
 }
 
-var overlayName = lazy.Regexp(`^np-[0-9a-f-]{36}-(?:root|ephemeral|volume)\d+-g`)
+var overlayName = lazy.Regexp(`^np-[0-9a-f-]{36}-(?:root|ephemeral|volume|overlay)\d+-g`)
 
 // IsOverlayName reports whether a file has a name that OverlayName gives.
 func IsOverlayName(file string) bool { return overlayName().MatchString(NameOf(file)) }
 
-// StandsOnBase reports whether a volume's backing file is the base of a snapshot, and no image.
+// StandsOnBase reports whether a volume's backing file is named as a base of a snapshot. The first base of an adopted
+// guest isn't, because it can't be told from the files that the guest was found to stand on.
 func StandsOnBase(v hypervisor.Volume) bool {
 	role := RoleOf(NameOf(v.BackingPath))
-	return role == hypervisor.DiskRoot || role == hypervisor.DiskEphemeral || role == hypervisor.DiskVolume
+	return role == hypervisor.DiskRoot || role == hypervisor.DiskEphemeral || role == hypervisor.DiskVolume ||
+		role == state.RoleOverlay
 }
 
 // MayStandOnBase reports whether a disk has the name of a file that a snapshot or a restore can have made.

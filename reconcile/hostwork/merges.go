@@ -87,7 +87,7 @@ func (a *Access) TakeFromMerges(ctx context.Context, op *state.Operation, isFirs
 		}
 	}
 	for _, trash := range a.Record.State().TrashedBases() {
-		if !isFirst || trash.Merge == nil || !slices.Contains(owners(), state.OwnerOfFile(trash.Disks[0].Path)) {
+		if !isFirst || trash.Merge == nil || !slices.Contains(owners(), trash.Disks[0].OwnerUUID()) {
 			continue
 		}
 		// The job may have the UUID of a guest that another operation works on, which has then ended it.

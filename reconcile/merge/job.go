@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -161,7 +162,10 @@ func (j *job) list(ctx context.Context, host spec.Address) (err error) {
 	if err != nil {
 		return err
 	}
-	j.files, err = j.h.SelectVolumes(ctx, j.base.Pool, func(name string) bool { return state.OwnerOfFile(name) == j.owner })
+	beside := disk.StemOf(j.base.Name) + "."
+	j.files, err = j.h.SelectVolumes(ctx, j.base.Pool, func(name string) bool {
+		return state.OwnerOfFile(name) == j.owner || name == j.base.Name || strings.HasPrefix(name, beside)
+	})
 	return err
 }
 
@@ -185,8 +189,6 @@ func (j *job) findHolder() error {
 	above := j.overlaysOn(j.overlay)
 	s, n := j.st.PartIn(j.overlay)
 	switch {
-	case j.guest != nil && j.guest.Found != nil:
-		return waitsf("the adopted %s stands on it", j.guest.Address)
 	case s == nil && j.isTrashedBase(j.overlay):
 		return errAwaitsMerge
 	case s == nil && (!j.isDisk(j.overlay) || len(above) > 0):
@@ -253,7 +255,7 @@ func (j *job) checkUnused(ctx context.Context) error {
 	target := func(name string) *disk.Target {
 		return &disk.Target{
 			Through: disk.Viewer{Name: j.HostName(j.base.Host), Host: j.h}, Pool: j.base.Pool, Name: name,
-			Shared: reach.IsShared(j.st, j.trash.Pool),
+			Shared: reach.IsShared(j.st, j.trash.Pool), IsBase: true,
 		}
 	}
 	gate, base := j.fleet.Gate(ctx, j.st), target(j.base.Name)

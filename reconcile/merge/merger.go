@@ -76,7 +76,7 @@ func (m *Merger) mergeInto(ctx context.Context, id string) (bool, error) {
 	if !ok {
 		return false, nil
 	}
-	owner := state.OwnerOfFile(trash.Disks[0].Path)
+	owner := trash.Disks[0].OwnerUUID()
 	ctx, release, err := m.Env.Merges.Hold(ctx, owner)
 	if err != nil {
 		return false, err

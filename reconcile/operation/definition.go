@@ -123,7 +123,7 @@ func (r *Runner) formerFiles(inst *state.Instance) (renames []hypervisor.DiskRen
 		}
 	}
 	for i, d := range recorded.Disks[:min(len(recorded.Disks), len(inst.Disks))] {
-		files := append(lineages[d.FirstPath], d.FirstPath)
+		files := append(lineages[d.FirstPath], d.FirstPath, d.Documented)
 		for _, file := range slices.Compact(slices.Sorted(slices.Values(files))) {
 			if file != "" && file != d.Path && file != inst.Disks[i].Path {
 				renames = append(renames, renameTo(file, inst.Disks[i]))

@@ -123,7 +123,7 @@ func ReadLabel(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, nam
 	if err := json.Unmarshal(text, &l); err != nil {
 		return nil, fmt.Errorf("%w: label %s: %w", ErrImage, name, err)
 	}
-	if image, _ := disk.ImageOfLabel(name); len(l.Files()) == 0 || disk.TrimExtension(l.Files()[0]) != image {
+	if image, _ := disk.ImageOfLabel(name); len(l.Files()) == 0 || disk.StemOf(l.Files()[0]) != image {
 		return nil, fmt.Errorf("%w: label %s is of %q", ErrImage, name, l.Files())
 	}
 	return &l, nil

@@ -44,7 +44,7 @@ func (r *Runner) checkNoOverlay(ctx context.Context, recorded, inst *state.Insta
 		if err == nil {
 			err = r.checkNoPulledLayer(inst.Host, listed[pool], recorded, at)
 		}
-		if err == nil && recorded.Found != nil { // The record follows the overlays of no other guest.
+		if err == nil && recorded.Found != nil && !state.IsAdoptedOverlay(d.Path) { // The record follows no other overlays.
 			err = r.checkLayersBelow(ctx, inst.Host, listed[pool], d.Path)
 		}
 		if err != nil {
@@ -94,7 +94,7 @@ func (r *Runner) checkNoOverlayInTrash(
 	for i := 0; i < len(trash.Disks) && err == nil; i++ {
 		err = r.checkLayersAbove(ctx, at.Host, all, trash.Disks[i].Path)
 	}
-	if err == nil && owner.Found != nil {
+	if err == nil && owner.Found != nil && !state.IsAdoptedOverlay(at.Name) {
 		err = r.checkLayersBelow(ctx, at.Host, all, at.Path())
 	}
 	// The trash doesn't say which place its disks had, so a layer that stands on none of them may belong to any.

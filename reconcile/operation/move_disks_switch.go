@@ -213,7 +213,7 @@ func isCopyOf(in *state.Instance, i int, name string) bool {
 	d := in.Disks[i]
 	if d.Found {
 		token, _, _ := strings.Cut(strings.TrimPrefix(name, "np-"), "-")
-		kept := disk.FoundName(disk.NameOf(d.Path), i, token)
+		kept := disk.FoundName(d.FoundName(), i, token)
 		return name == kept || disk.TrimExtension(name) == disk.TrimExtension(disk.WithFormat(kept, d.Format))
 	}
 	return strings.HasPrefix(name, fmt.Sprintf("np-%s-%s-g", cmp.Or(d.Volume.UUID, in.UUID), d.Role))

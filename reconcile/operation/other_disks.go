@@ -53,7 +53,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 		return nil
 	}
 	if r.op.Action == state.RecreateDomain { // Only its disks come from the plan.
-		if base := r.env.Record.State().BaseAmong(inst.Disks); base != "" {
+		if base := r.env.Record.State().BaseAmong(inst); base != "" {
 			return fmt.Errorf("%w: %s holds a snapshot now; plan again", hostwork.ErrOtherDisks, base)
 		}
 	}

@@ -24,7 +24,8 @@ func (r *Runner) restoreDisk(
 	req := transfer.Request{To: at, Format: disk.TraitsOf(at.Pool).Format, Bytes: one.To.Bytes, Create: r.createLike}
 	if s := r.op.Backup.Snapshot; s != nil {
 		p, _ := s.Part(one.From.Name)
-		if p.Returns(s, state.OwnerOfFile(at.Name), at.Host, at.RecordedPool()) && (r.inst == nil || r.inst.Found == nil) {
+		if p.Returns(s, state.OwnerOfFile(at.Name), at.Host, at.RecordedPool()) && p.Continues(one.To.Disk) &&
+			(p.Disk.Owner == "" || state.IsAdoptedOverlay(at.Name)) {
 			err = r.overlayBase(ctx, s, p, at, req.Bytes)
 		} else {
 			err = r.copySnapshotPart(ctx, s, p, req)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,6 +58,9 @@ func takeParts(ctx context.Context, r *Runner) error {
 	case err != nil:
 	case r.op.Instance != "":
 		err = r.takeFromDomain(ctx, h, parts)
+		if errors.Is(err, hypervisor.ErrUnsupported) && len(r.overlaidParts()) > 0 {
+			return r.copyInstead(ctx, err)
+		}
 	case p.IsBase(): // Its overlay is all that a volume without a guest needs.
 	case r.op.CopiesBase():
 		s := r.op.SourceSnapshot()

@@ -88,7 +88,7 @@ func (r *Runner) provideBackingOf(ctx context.Context, base transfer.File, p jou
 		return Image{}, err
 	}
 	below := transfer.File{At: base.At.Backing(base.Volume)}
-	if disk.StandsOnBase(base.Volume) {
+	if disk.StandsOnBase(base.Volume) || p.Disk.Owner != "" { // An adopted guest stands on none of our images.
 		all, err := source.SelectVolumes(ctx, base.At.Pool, hypervisor.NamesOnly)
 		if err != nil {
 			return Image{}, err
@@ -132,7 +132,7 @@ func (r *Runner) findMovedBase(ctx context.Context, seals []string, p journal.Mo
 	for _, s := range r.env.Record.State().Snapshots.All() {
 		for _, other := range s.Parts {
 			if !slices.Contains(seals, other.Seal) || other.Of.Volume == "" && other.Of.Name != p.Of.Name ||
-				!other.Returns(s, state.OwnerOfFile(p.Disk.Path), p.To.Host, p.To.RecordedPool()) {
+				!other.Returns(s, p.Disk.OwnerUUID(), p.To.Host, p.To.RecordedPool()) {
 				continue
 			}
 			at, v, err := r.readBase(ctx, s, other, p.To)

@@ -17,9 +17,24 @@ import (
 // An overlay begins as a layer over its disk, which an undo merges like any other. It becomes the disk in the command
 // that records the snapshot.
 
+// stepNoOverlays is committed when the host has refused overlays, because it couldn't merge them.
+const stepNoOverlays = "no overlays"
+
+// copyInstead begins a snapshot again with full copies, after the host has refused its overlays.
+func (r *Runner) copyInstead(ctx context.Context, refusal error) error {
+	r.warn(fmt.Sprintf("its disks are copied in full: %v", refusal))
+	if err := r.commitStep(ctx, stepNoOverlays); err != nil {
+		return err
+	}
+	return takeParts(ctx, r)
+}
+
 // mayOverlay reports whether the disks that were planned for it can get overlays now. The memory of a suspended guest
 // belongs to its present files.
 func (r *Runner) mayOverlay(ctx context.Context) (bool, error) {
+	if r.isCommitted(stepNoOverlays) {
+		return false, nil
+	}
 	if r.op.Snapshot.Overlaid == "" || r.op.Instance == "" {
 		return r.op.Snapshot.Overlaid != "", nil
 	}
@@ -120,7 +135,7 @@ func (r *Runner) nameDiskFiles(ctx context.Context, areOverlaid bool) error {
 	for _, p := range parts {
 		left := p.Overlay
 		if areOverlaid {
-			in.Disks[p.Index].Path, left = p.Overlay.Path(), p.From
+			in.Disks[p.Index], left = in.InFile(p.Disk, p.Overlay.Path()), p.From
 		}
 		var err error
 		if p.IsVolume() {
@@ -188,9 +203,9 @@ func (r *Runner) overlayBase(
 		Image{Path: base.Path(), Format: p.Disk.Format, Bytes: v.Bytes})
 }
 
-// checkChain fails if one of the bases is missing that the file v of a snapshot stands on.
+// checkChain fails if a file is missing in its pool that the file v of a snapshot stands on.
 func (r *Runner) checkChain(ctx context.Context, snapshot spec.Address, at disk.Ref, v hypervisor.Volume) (err error) {
-	for err == nil && disk.StandsOnBase(v) {
+	for n := 0; err == nil && n <= state.MaxBases && disk.PoolPathOf(v.BackingPath) == at.Pool.Path; n++ {
 		file := v.BackingPath
 		if v, err = r.readFile(ctx, at.Backing(v)); errors.Is(err, hypervisor.ErrNotFound) {
 			return fmt.Errorf("%w: %s stands on %s, which is gone", ErrInvalid, snapshot, file)

@@ -14,7 +14,7 @@ func passesController(store state.BackupStore) bool { return !store.InPool() || 
 func (m meter) backupCargo(op *state.Operation) (c cargo) {
 	var uuid string
 	if in, ok := m.st.Instances.Get(string(op.Instance)); op.Volume != nil {
-		c.addDisk(m.held(op.Volume.Host, op.Volume.Pool, op.Volume.Path, op.Volume.Bytes))
+		c.addDisk(m.heldBy(op.Volume))
 		uuid = op.Volume.UUID
 	} else if ok {
 		c, uuid = m.guestCargo(op, in), in.UUID

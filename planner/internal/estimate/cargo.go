@@ -31,7 +31,7 @@ func (c *cargo) addDisk(bytes int64) { c.disks, c.largest = c.disks+bytes, max(c
 type meter struct {
 	st    state.State
 	seen  *observed.Fleet
-	bases map[string][]string // see state.State.BasesByLineage; without it, only the files of disks count
+	bases map[string][]state.Base // see state.State.BasesByLineage; without it, only the files of disks count
 }
 
 func (m meter) cargoOf(op *state.Operation) (c cargo) {
@@ -56,11 +56,11 @@ func (m meter) cargoOf(op *state.Operation) (c cargo) {
 	case op.Backup != nil && op.Kind != state.DiscardBackups:
 		c.addDisk(m.storedBytes(op.Backup))
 	case op.Action == state.MoveDisks && op.Volume != nil:
-		c.addDisk(m.held(op.Volume.Host, op.Volume.Pool, op.Volume.Path, op.Volume.Bytes))
+		c.addDisk(m.heldBy(op.Volume))
 	case op.Snapshot != nil && op.Snapshot.Volume != "":
 		if v, ok := m.st.Volumes.Get(string(op.Snapshot.Volume)); ok && !v.Pool.Traits().InstantSnapshots &&
 			op.Snapshot.Overlaid == "" {
-			c.addDisk(m.held(v.Host, v.Pool, v.Path, v.Bytes))
+			c.addDisk(m.heldBy(v))
 		}
 	case op.Action != state.Create:
 		if in, ok := m.st.Instances.Get(string(op.Instance)); ok {
@@ -98,7 +98,7 @@ func (m meter) guestCargo(op *state.Operation, in *state.Instance) cargo {
 		layers := verdict.Allocated[d.Path]
 		switch {
 		case len(layers) == 0:
-			layers = []int64{m.held(in.Host, in.PoolOf(d), d.Path, d.Bytes)}
+			layers = []int64{m.held(in.Hosted(d))}
 		case op.Kind == state.Live && slices.Contains(verdict.Preallocated, d.Path):
 			layers = []int64{d.Bytes}
 		case op.Action == state.Migrate && in.Found == nil && m.bases[in.Hosted(d).Lineage()] == nil: // The destination gets the image by itself.
@@ -157,19 +157,23 @@ func copies(op *state.Operation, in *state.Instance, i int) bool {
 	}
 }
 
-// held returns the bytes that a disk of a virtual size holds. One that wasn't measured counts as full.
-func (m meter) held(host spec.Address, pool state.Pool, path string, size int64) int64 {
+// held returns the bytes that a disk holds. One that wasn't measured counts as full.
+func (m meter) held(f state.HostedDisk) int64 {
 	written := m.seen.Written
-	if h := m.seen.Hosts[host]; h != nil && !pool.Shared {
+	if h := m.seen.Hosts[f.Host]; h != nil && !f.Pool.Shared {
 		written = h.Written
 	}
-	if writtenMiB, known := written[path]; known && pool.Traits().Thin {
-		for _, base := range m.bases[state.HostedDisk{Host: host, Pool: pool, Disk: state.Disk{Path: path}}.Lineage()] {
-			writtenMiB += written[base]
+	if writtenMiB, known := written[f.Disk.Path]; known && f.Pool.Traits().Thin {
+		for _, base := range m.bases[f.Lineage()] {
+			writtenMiB += base.Used / mib
 		}
-		return min(writtenMiB*mib, size)
+		return min(writtenMiB*mib, f.Disk.Bytes)
 	}
-	return size
+	return f.Disk.Bytes
+}
+
+func (m meter) heldBy(v *state.Volume) int64 {
+	return m.held(state.HostedDisk{Host: v.Host, Pool: v.Pool, Disk: state.Disk{Path: v.Path, Bytes: v.Bytes}})
 }
 
 // snapshotBytes returns the bytes that an operation copies from a snapshot.
@@ -177,7 +181,8 @@ func (m meter) snapshotBytes(op *state.Operation) (bytes int64) {
 	s := op.SourceSnapshot()
 	for _, part := range s.AllParts() {
 		if !m.st.GoesBackTo(op, part) {
-			bytes += cmp.Or(part.Of.FileBytes, m.held(s.Host, part.Pool, part.Of.Path, part.Of.Bytes))
+			taken := state.Disk{Path: part.Of.Path, FirstPath: part.Disk.FirstPath, Bytes: part.Of.Bytes}
+			bytes += cmp.Or(part.Of.FileBytes, m.held(state.HostedDisk{Host: s.Host, Pool: part.Pool, Disk: taken}))
 		}
 	}
 	return bytes

@@ -33,7 +33,7 @@ func RewritesReplicas(inv state.Inventory) bool { return inv.Capabilities["live_
 
 // Held estimates the bytes that a disk of a guest holds.
 func Held(st state.State, seen *observed.Fleet, in *state.Instance, d state.Disk) int64 {
-	return meter{st: st, seen: seen}.held(in.Host, in.PoolOf(d), d.Path, d.Bytes)
+	return meter{st: st, seen: seen}.held(in.Hosted(d))
 }
 
 // Rewrite estimates how long a guest's disks take to be rewritten after a live move onto its replica on a host. It

@@ -47,7 +47,7 @@ type cache struct {
 	formerSpecs   map[uint64]*spec.Index                 // by revision
 	replacedRoots map[string][]*state.Trash              // by instance UUID
 	snapshots     map[spec.Address][]*state.DiskSnapshot // by instance
-	bases         map[string][]string                    // see BasesOf
+	bases         map[string][]state.Base                // see BasesOf
 	failures      map[attempt]Failure
 	baseAddresses map[spec.Address]spec.Address // of keypairs and images, by their address in the proposal
 	baseNetworks  map[spec.Address]spec.Address // likewise, of networks

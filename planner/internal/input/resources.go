@@ -210,8 +210,8 @@ func (g *Given) ImageOf(in *spec.Instance) *spec.Image {
 	return g.State.VolumeImage(boot).Requirements()
 }
 
-// BasesOf returns the paths of the bases that a disk has in its pool, on any branch.
-func (g *Given) BasesOf(d state.HostedDisk) []string {
+// BasesOf returns the bases that a disk has in its pool, on any branch.
+func (g *Given) BasesOf(d state.HostedDisk) []state.Base {
 	if g.cache.bases == nil {
 		g.cache.bases = g.State.BasesByLineage()
 	}
@@ -229,10 +229,8 @@ func (g *Given) FileMiB(d state.HostedDisk) int64 {
 // HeldMiB returns at most how much data a copy of a disk in a thin pool gets, from its own file and from its bases.
 func (g *Given) HeldMiB(d state.HostedDisk) int64 {
 	own, below := g.FileMiB(d), int64(0)
-	for _, file := range g.BasesOf(d) {
-		if file != d.Disk.Path {
-			below += g.FileMiB(state.HostedDisk{Host: d.Host, Pool: d.Pool, Disk: state.Disk{Path: file}})
-		}
+	for _, base := range g.BasesOf(d) {
+		below += base.Used >> 20
 	}
 	return max(own, min(own+below, d.Disk.MiB()))
 }

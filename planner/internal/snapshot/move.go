@@ -225,7 +225,7 @@ func (m *mover) check(op *state.Operation) (bytes int64, why string) {
 		if !pool.Traits().Thin {
 			needed = p.Disk.Bytes
 		} else if p.IsBase() {
-			needed += m.measureBelow(state.HostedDisk{Host: s.Host, Pool: p.Pool, Disk: p.Disk}, pool)
+			needed += m.measureBelow(state.HostedDisk{Host: s.Host, Pool: p.Pool, Disk: p.Disk}, needed, pool)
 		}
 		switch left := room.UnwrittenMiB()<<20 - planned[key]; {
 		case room.Room.SizeMiB == 0 || host.Barred[pool.Dir()] != "":
@@ -240,16 +240,16 @@ func (m *mover) check(op *state.Operation) (bytes int64, why string) {
 	return bytes, ""
 }
 
-// measureBelow returns the bytes that the copy of a base gets from other bases. If it stays an overlay, only those
-// count that don't move, and only once.
-func (m *mover) measureBelow(base state.HostedDisk, into state.Pool) (bytes int64) {
+// measureBelow returns the bytes that the copy of a base gets from other bases, besides its own. If it stays an overlay,
+// only those count that don't move, and only once.
+func (m *mover) measureBelow(base state.HostedDisk, own int64, into state.Pool) (bytes int64) {
 	if !into.Traits().Overlays {
-		return (m.given.HeldMiB(base) - m.given.FileMiB(base)) << 20
+		return max(0, m.given.HeldMiB(base)<<20-own)
 	}
-	for _, file := range m.given.BasesOf(base) {
-		if !m.counted[file] {
-			m.counted[file], base.Disk.Path = true, file
-			bytes += m.given.FileMiB(base) << 20
+	for _, below := range m.given.BasesOf(base) {
+		if !m.counted[below.Disk.Path] {
+			m.counted[below.Disk.Path] = true
+			bytes += below.Used
 		}
 	}
 	return bytes

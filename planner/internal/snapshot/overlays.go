@@ -31,8 +31,8 @@ func chooseOverlays(given *input.Given, op *state.Operation) (why string) {
 		return ""
 	case op.Volume != nil && op.Volume.Instance == "" && st.MayBeAttachedLate(op.Volume):
 		return "a host may yet carry out an attachment that it hasn't answered"
-	case in.Found != nil:
-		return "it is adopted"
+	case in.Lacks(state.CanChangePool) != nil:
+		return in.Lacks(state.CanChangePool).Why
 	case !in.TakesOverlays():
 		return "its resize is unconfirmed, or it is rescued"
 	case isSuspended(given, in):

@@ -30,6 +30,11 @@ func isStillGivenUp(trash *state.Trash, file string, now hypervisor.FileInfo) bo
 	return time.Unix(0, now.Changed).Before(trash.At.Add(clockTolerance))
 }
 
+// isStillBase is isStillGivenUp for a base, which may change as long as its guest stands on it.
+func isStillBase(st state.State, trash *state.Trash, now hypervisor.FileInfo) bool {
+	return st.MayHaveWritten(trash, time.Unix(0, now.Modified).Add(-clockTolerance))
+}
+
 // IdentifyFresh records the identities of the found files that an operation has just moved to the trash, or has
 // left there after using them. before is the record from before its end.
 func (b *Bin) IdentifyFresh(ctx context.Context, before state.State, id string) {

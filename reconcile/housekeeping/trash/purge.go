@@ -177,9 +177,11 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 		}
 		pool := trash.PoolOf(d)
 		f := &disk.Target{Pool: disk.HostPool(pool), Name: disk.NameOf(d.Path), Shared: reach.IsShared(p.st, pool)}
-		f.Abandoned = d.Role == "scratch"
+		f.Abandoned, f.IsBase = d.Role == "scratch", trash.Seal != ""
 		if d.Found && !mutant.TrustLocalPool {
 			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillGivenUp(trash, d.Path, now) }
+		} else if trash.HasFoundName() {
+			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillBase(p.st, trash, now) }
 		}
 		var first error
 		for _, address := range p.bin.HostsReaching(p.st, trash.Host, pool) {

@@ -115,8 +115,8 @@ func (h *host) pullBase(
 	return err
 }
 
-// layerName matches the names that the controller gives to layers.
-var layerName = lazy.Regexp(`/np-[0-9a-f-]{36}-top\d+-[^/]+$`)
+// layerName matches the names that the controller gives to layers, and to the overlays of adopted guests.
+var layerName = lazy.Regexp(`/np-[0-9a-f-]{36}-(top|overlay)\d+-[^/]+$`)
 
 // pullingLayers returns the devices on which a layer is pulling in its base, or a backing file is being committed. The
 // domain's XML doesn't show those jobs.

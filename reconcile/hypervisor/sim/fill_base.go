@@ -51,7 +51,7 @@ func (c *conn) FillBase(
 			t.mergeBlocks(f, diskBlocks)
 			switch {
 			case above != "":
-				next.BackingPath = l.Base
+				next.BackingPath, next.Content, next.Size = l.Base, nil, 0 // An uploaded header names the old file.
 				t.touch(next.volume)
 				t.logVolume(next.pool, next.name)
 			case isDisk:

@@ -76,7 +76,7 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 			continue
 		}
 		// Without its seal, a takeover knows that the base is no snapshot. An operation may still need to know which it was.
-		if trash.Seal != "" && st.OperationOn(state.OwnerOfFile(trash.Disks[0].Path)) == nil && holders()(trash) == "" {
+		if trash.Seal != "" && st.OperationOn(trash.Disks[0].OwnerUUID()) == nil && holders()(trash) == "" {
 			p := at(trash.Host, trash.Pool)
 			p.seals = append(p.seals, disk.At(trash.Host, trash.Pool, trash.Disks[0].Path).Seal(trash.Seal).Name)
 		}
@@ -138,13 +138,13 @@ func (k *Keeper) writeLabels(
 	var errs []error
 	for _, l := range p.want {
 		image := l.Files()[0]
-		if has := labels[disk.TrimExtension(image)]; files[disk.HolderOf(image)] &&
+		if has := labels[disk.StemOf(image)]; files[disk.HolderOf(image)] &&
 			(len(has) != 1 || has[0] != l.Name()) {
 			errs = append(errs, k.writeLabelIfIdle(ctx, h, pool, l))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.trashed)) {
-		if len(labels[disk.TrimExtension(name)]) > 0 {
+		if len(labels[disk.StemOf(name)]) > 0 {
 			errs = append(errs, disk.DropLabels(ctx, h, pool, name))
 		}
 	}

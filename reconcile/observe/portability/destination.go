@@ -112,7 +112,7 @@ func (g *Guest) ObstaclesAt(ctx context.Context, to *Destination, way state.Kind
 
 // arrival describes what the guest brings along.
 func (g *Guest) arrival(way state.Kind) hypervisor.Arrival {
-	a := hypervisor.Arrival{UUID: g.Domain.UUID}
+	a := hypervisor.Arrival{UUID: g.Domain.UUID, Brought: slices.Clone(g.Outdated)}
 	if way == state.Cold {
 		a.Folders = append(a.Folders, path.Dir(g.Domain.NVRAM))
 	}

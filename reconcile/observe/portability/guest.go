@@ -35,6 +35,8 @@ type Guest struct {
 	Plugged  []string // the MACs of the NICs whose networks the caller sees to
 	// Restorable are the paths of the disks of a lost guest that a restore makes anew.
 	Restorable []string
+	// Outdated are the paths in the document of a lost guest that a snapshot or a merge has replaced.
+	Outdated []string
 
 	address spec.Address // "" unless it is recorded
 	nics    []state.NIC
@@ -62,6 +64,9 @@ func Lost(in *state.Instance) *Guest {
 	}
 	for _, d := range in.BackedUpDisks() {
 		g.Restorable = append(g.Restorable, d.Path)
+		if d.Documented != "" && d.Documented != d.Path {
+			g.Outdated = append(g.Outdated, d.Documented)
+		}
 	}
 	return g
 }

@@ -13,6 +13,14 @@ func (j Journal) RestoredName(d state.NamedDisk, token, format string) string {
 	if d.IsVolume() {
 		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, j.Instance.Generation, token, format)
 	}
+	if j.Op != nil && j.Op.Action == state.RebuildOrRestore && j.Op.SourceSnapshot() != nil {
+		s := j.Op.SourceSnapshot()
+		for _, p := range s.Parts {
+			if p.Disk.Owner != "" && p.Returns(s, j.Instance.UUID, j.Instance.Host, j.Instance.PoolOf(d.Disk)) {
+				return disk.OverlayName(p.Disk, d.Index, j.Instance.Generation, token)
+			}
+		}
+	}
 	return disk.MovedName(j.Instance.UUID, hypervisor.DiskRole(d.Name), j.Instance.Generation, token, format)
 }
 

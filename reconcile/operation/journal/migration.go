@@ -65,7 +65,7 @@ func (j Journal) NewName(i int, token string) string {
 	case j.Instance.Found != nil && !d.IsVolume() && j.Op.Kind == state.RestoreElsewhere:
 		d.Role += strconv.Itoa(i) // The old name isn't kept, because the disk's format may have changed.
 	case d.Found:
-		return disk.FoundName(disk.NameOf(d.Path), i, token)
+		return disk.FoundName(d.FoundName(), i, token)
 	case d.IsVolume():
 		owner = d.Volume.UUID
 	}

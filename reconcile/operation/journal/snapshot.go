@@ -6,7 +6,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // Part is a disk, and the snapshot that an attempt takes of it.
@@ -17,6 +16,7 @@ type Part struct {
 	Scratch disk.Ref
 	// Overlay is the file in which the disk goes on, if the snapshot keeps its present one. To is then From.
 	Overlay disk.Ref
+	base    state.Disk // describes that present file
 }
 
 // StepOverlaid is followed by the token of an attempt that lays overlays where they were planned.
@@ -33,7 +33,9 @@ func (p Part) IsInstant() bool { return disk.IsInstant(p.To.Path()) }
 
 // Snapshot returns the snapshot in the form that the record takes.
 func (p Part) Snapshot() state.Disk {
-	return state.Disk{Role: "snapshot", Path: p.To.Path(), Format: disk.TraitsOf(p.To.Pool).Format, Bytes: p.Bytes}
+	d := p.base
+	d.Role, d.Path, d.Format, d.Bytes = "snapshot", p.To.Path(), disk.TraitsOf(p.To.Pool).Format, p.Bytes
+	return d
 }
 
 // Volumes returns the volumes that have to be created for the part.
@@ -68,8 +70,8 @@ func (j Journal) PartsWith(token string, overlays bool) (all []Part) {
 		p := Part{NamedDisk: d, From: j.RefOf(j.Instance.Host, d.Disk)}
 		p.To = p.From.Snapshot(disk.PartName(j.Instance.UUID, token, n))
 		if overlays && (j.Op.Volume != nil || j.Op.Snapshot.Overlays(d.Name)) && d.TakesOverlay(j.Instance.PoolOf(d.Disk)) {
-			name := disk.OverlayName(state.OwnerOfFile(d.Path), hypervisor.DiskRole(d.Role), n, j.Instance.Generation, token)
-			p.To, p.Overlay = p.From, p.From.Sibling(name)
+			p.base = j.Instance.AsBase(d.Disk)
+			p.To, p.Overlay = p.From, p.From.Sibling(disk.OverlayName(p.base, n, j.Instance.Generation, token))
 		}
 		if len(disks) > 1 && !p.IsInstant() && !disk.AreFiles(p.To.Pool) {
 			p.Scratch = p.To.FileBeside(disk.ScratchName(j.Instance.UUID, token, n))

@@ -27,12 +27,12 @@ func (j Journal) MovedParts(token string) (all []MovedPart) {
 	s := j.Op.Move.Snapshot
 	for _, n := range j.Op.Move.Moving(j.Op.To) {
 		p, pool := MovedPart{SnapshotPart: s.AllParts()[n], Position: n}, j.Op.Move.Pools[n]
-		owner, format := state.OwnerOfFile(p.Disk.Path), pool.Traits().Format
+		owner, format := p.Disk.OwnerUUID(), pool.Traits().Format
 		name := disk.WithFormat(disk.PartName(cmp.Or(s.UUID, owner), token, n), format)
 		p.StaysBase = p.IsBase() && pool.Traits().Overlays
 		switch {
 		case p.StaysBase:
-			name = disk.OverlayName(owner, disk.RoleOf(disk.NameOf(p.Disk.Path)), n, 0, token)
+			name = disk.OverlayName(p.Disk, n, 0, token)
 		case s.IsImage():
 			name = disk.WithFormat(disk.SnapshotName(owner, token), format)
 		}

@@ -122,6 +122,9 @@ func (s *survey) collectCopies(ctx context.Context) {
 	for _, c := range s.copies {
 		c.integrity = s.integrityOf(c)
 		s.doubtReplica(c)
+		if len(s.basesOf(c)) > 0 {
+			c.origin += ", in the file of a snapshot; keeping it deletes that snapshot and those that stand on it"
+		}
 	}
 	if !slices.ContainsFunc(s.copies, func(c *guestCopy) bool { return c.integrity == wire.CopyComplete }) {
 		s.copies = append(s.copies, &guestCopy{
@@ -334,6 +337,7 @@ func (s *survey) standsFor(d *domain, file string, own state.Disk) bool {
 	return slices.Contains(d.definedDisk(file).Backing, own.Path) || file == own.FirstPath ||
 		strings.HasPrefix(name, disk.TrimExtension(disk.NameOf(own.Path))+".") ||
 		strings.HasPrefix(name, "np-"+cmp.Or(own.Volume.UUID, s.in.UUID)+"-"+own.Role+"-") ||
+		disk.IsOverlayName(file) && s.in.Hosted(state.Disk{Path: file}).Lineage() == s.in.Hosted(own).Lineage() ||
 		own.IsVolume() && strings.HasPrefix(name, "np-"+own.Volume.UUID+"-")
 }
 

@@ -27,6 +27,9 @@ func (s *survey) keep(ctx context.Context, c *guestCopy, by string) (reverts []s
 	if err := s.secureHosts(ctx, c); err != nil {
 		return nil, err
 	}
+	if command.Spoiled, err = s.unsealSpoiled(ctx, c); err != nil {
+		return nil, err
+	}
 	targets, err := s.prepareMerges(ctx, c, command)
 	if err != nil {
 		return nil, err
@@ -157,6 +160,9 @@ func (s *survey) unkeptFiles(c *guestCopy) (all []state.HostedDisk) {
 			slices.ContainsFunc(c.domain.Disks, func(file string) bool {
 				return slices.Contains(c.domain.definedDisk(file).Backing, f.Disk.Path)
 			})
+	}
+	for base := range s.st.Bases() { // They belong to their snapshots.
+		files = slices.DeleteFunc(files, func(f state.HostedDisk) bool { return f.Key() == base.Key() })
 	}
 	for _, f := range append(files, s.operationFiles()...) {
 		isDetached := f.Disk.IsVolume() && !slices.ContainsFunc(needed, func(has state.HostedDisk) bool {

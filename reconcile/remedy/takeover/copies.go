@@ -31,9 +31,9 @@ func mirrorOwner(name string) string {
 // mayBeMirrored reports whether one of an instance's disks is among the results of mirrorOwner.
 func mayBeMirrored(in *state.Instance, owners map[string]bool) bool {
 	return slices.ContainsFunc(in.Disks, func(d state.Disk) bool {
-		if name := path.Base(d.Path); d.Found {
+		if name := d.FoundName(); d.Found {
 			stem, _, _ := strings.Cut(name, ".")
-			return owners[stem] || owners[mirrorOwner(name)]
+			return owners[stem] || owners[mirrorOwner(name)] || owners[in.UUID]
 		}
 		return owners[cmp.Or(d.Volume.UUID, in.UUID)]
 	})

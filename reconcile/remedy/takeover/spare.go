@@ -25,7 +25,7 @@ func (t *takeover) spareUnreadable() {
 		for _, d := range trash.Disks {
 			name := path.Base(d.Path)
 			isOfFile := func(l *foundLabel) bool { return slices.Contains(l.Files(), name) }
-			if slices.Contains(in.damaged, disk.TrimExtension(name)) && in.files[name].Name != "" &&
+			if slices.Contains(in.damaged, disk.StemOf(name)) && in.files[name].Name != "" &&
 				t.fileUsers[d.Path] == "" && !slices.ContainsFunc(in.labels, isOfFile) {
 				t.notes = append(t.notes, fmt.Sprintf("%s in %s was left alone: it was in the trash, but its label is "+
 					"damaged, so novaplan can't tell whether it has been used since", name, t.describePool(in)))
