@@ -185,6 +185,46 @@ func checkCopiesGoOn(t *testing.T, with func(*testing.T, bool, func(*chainedGues
 	})
 }
 
+// Going back makes one backup read the disks, and no later merge does.
+func TestBackupsGoOnAfterGoingBack(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withChainedGuest(t, false, func(g *chainedGuest) {
+		g.spec.Instances[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 9, FullEvery: 9, Folder: "daily"}
+		g.apply()
+		g.take("a")
+		g.goBack("a")
+		g.backUpNow()
+		g.drop("a")
+		g.wantFiles(1)
+		for _, d := range g.backUpNow().Disks {
+			if !d.Incremental || d.Compared {
+				t.Errorf("the backup has %+v", d)
+			}
+		}
+	})
+}
+
+func TestBackupsOfADetachedVolumeGoOnAfterItsSnapshot(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withChainedGuest(t, false, func(g *chainedGuest) {
+		g.spec.Volumes[0].Backup = &spec.Backup{Interval: 1000 * time.Hour, Keep: 9, FullEvery: 9, Folder: "daily"}
+		g.spec.Instances = nil
+		g.apply()
+		v, _ := g.rec.State().Volumes.Get("volume.data[0]")
+		g.do(backUpData)
+		for _, step := range []func(){
+			func() { g.do(plan.Ask{Action: plan.AskSnapshot, Instance: v.Address, Name: "a"}) }, func() { g.drop("a") },
+		} {
+			step()
+			g.do(backUpData)
+			if d := g.rec.State().BackupsOf(v.UUID)[0].Disks[0]; !d.Incremental || d.Compared {
+				t.Errorf("the backup has %+v", d)
+			}
+		}
+		g.checkConverged()
+	})
+}
+
 func TestMergeGivesWayToAnOperation(t *testing.T) {
 	withChainedGuest(t, false, func(g *chainedGuest) {
 		g.take("a")

@@ -12,8 +12,8 @@ type Snapshots interface {
 	// SnapshotDisks keeps disks of a domain as they are at one instant. Each To is the path of an instant snapshot of
 	// its disk, an overlay, or as in BackUpDisks, which this call is otherwise like. With several kinds, a running guest
 	// is paused for a moment. After a failure it may still be paused, and some of the snapshots may exist. A domain that
-	// is off can get overlays too, unless it has a managed save.
-	SnapshotDisks(ctx context.Context, uuid string, disks []DiskCopy, progress func(JobProgress)) (quiesced bool, err error)
+	// is off can get overlays too, unless it has a managed save. So can a lone disk.
+	SnapshotDisks(ctx context.Context, of Owner, disks []DiskCopy, progress func(JobProgress)) (quiesced bool, err error)
 	// SnapshotVolume takes the instant snapshot with a path, of a volume that no domain has. Domains.EndCopy for the
 	// same uuid ends the call.
 	SnapshotVolume(ctx context.Context, uuid, snapshot string) error

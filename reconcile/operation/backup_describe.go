@@ -58,7 +58,7 @@ func (r *Runner) describeSubject(ctx context.Context, b *state.Backup) (err erro
 	return err
 }
 
-// diskOwner names the subject of a backup to its host: the guest, or a volume that no guest has.
+// diskOwner names the subject of a backup or a snapshot to its host: the guest, or a volume that no guest has.
 func (r *Runner) diskOwner() hypervisor.Owner {
 	owner := hypervisor.OfDomain(r.inst.UUID)
 	if v := r.op.Volume; v != nil && r.op.Instance == "" && v.UUID == owner.UUID {

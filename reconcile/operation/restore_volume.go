@@ -49,6 +49,11 @@ func fillFromSnapshotOrBackup(ctx context.Context, r *Runner) error {
 		return volumeTooSmall(v, chain[0].ID, from.Bytes)
 	}
 	at := disk.At(r.op.To, v.Pool, disk.MovedName(v.UUID, hypervisor.DiskVolume, 0, hostwork.NewToken(), v.Format))
+	if s := r.op.SourceSnapshot(); s != nil {
+		if p, _ := s.Part(from.Name); p.Returns(s, v.UUID, at.Host, v.Pool) {
+			at.Name = disk.OverlayName(p.Disk, 0, 0, hostwork.NewToken())
+		}
+	}
 	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
 		return err
 	}

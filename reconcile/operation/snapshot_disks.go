@@ -61,7 +61,8 @@ func takeParts(ctx context.Context, r *Runner) error {
 		if errors.Is(err, hypervisor.ErrUnsupported) && len(r.overlaidParts()) > 0 {
 			return r.copyInstead(ctx, err)
 		}
-	case p.IsBase(): // Its overlay is all that a volume without a guest needs.
+	case p.IsBase(): // Only QEMU carries the marks of backups over.
+		_, err = h.SnapshotDisks(ctx, r.diskOwner(), []hypervisor.DiskCopy{{Path: p.Path, To: p.Overlay.Path(), Overlays: true}}, nil)
 	case r.op.CopiesBase():
 		s := r.op.SourceSnapshot()
 		base, _ := s.Part(r.op.Backup.Disk)
@@ -167,7 +168,7 @@ func (r *Runner) takeFromDomain(ctx context.Context, h hypervisor.Host, parts []
 	if len(parts) == 1 && !parts[0].IsInstant() && !disk.AreFiles(parts[0].To.Pool) {
 		quiesced, err = h.CopyDisk(ctx, r.inst.UUID, copies[0].Path, copies[0].To, 0, progress)
 	} else {
-		quiesced, err = h.SnapshotDisks(ctx, r.inst.UUID, copies, progress)
+		quiesced, err = h.SnapshotDisks(ctx, r.diskOwner(), copies, progress)
 	}
 	if err == nil {
 		err = r.noteOverlaysNeeded(ctx)

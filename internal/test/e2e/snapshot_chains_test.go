@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -39,6 +40,19 @@ instance "db" {
 }
 `
 
+const chainedUUID = "0c0c0c0c-0000-4000-8000-000000000001"
+
+// chainedByHand defines and starts db in a folder, on an overlay of a template.
+const chainedByHand = `cd "$0"; cp /srv/shared/template.qcow2 ../template.qcow2; rm /srv/shared/template.qcow2
+qemu-img create -q -f qcow2 -F qcow2 -b "$(dirname "$0")/template.qcow2" db.qcow2 128M
+virsh define /dev/stdin <<EOF
+<domain type='qemu'><name>db</name><uuid>` + chainedUUID + `</uuid><memory unit='MiB'>128</memory><vcpu>1</vcpu>
+<os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features><devices>
+<disk type='file'><driver type='qcow2'/><source file='$0/db.qcow2'/><target dev='vda' bus='virtio'/></disk>
+</devices></domain>
+EOF
+virsh start db`
+
 const (
 	chainedDB    = "instance.db"
 	firstBlock   = 64 << 20 // beyond what the guest writes by itself
@@ -60,12 +74,25 @@ type chainTrial struct {
 	volumeMiB int
 }
 
+// newChainTrial adopts its guest if pool is "adopted local".
 func newChainTrial(t *testing.T, pool string, seed uint64, traits ...string) *chainTrial {
-	f := newCounterFleet(t, 2, fmt.Sprintf(chained, pool, t.TempDir()))
+	instances := fmt.Sprintf(chained, strings.TrimPrefix(pool, "adopted "), t.TempDir())
+	f := newCounterFleet(t, 2, instances)
 	for _, host := range []string{"kvm1", "kvm2"} {
 		if len(traits) > 0 {
 			f.lab.SetTraits(host, traits...)
 		}
+	}
+	if strings.HasPrefix(pool, "adopted ") {
+		image, err := os.ReadFile(f.image)
+		f.must(err)
+		f.must(os.WriteFile(filepath.Join(f.lab.Shared.Outside, "template.qcow2"), image, 0o644))
+		f.lab.Exec("kvm1", "sh", "-ec", chainedByHand, f.lab.Hosts[0].Local.Inside)
+		instances = regexp.MustCompile(`image += image.linux\n.*`).
+			ReplaceAllString(instances, `adopt { uuid = "`+chainedUUID+`" }`+"\n  on_poweroff = \"stop\"\n  on_crash = \"stop\"")
+		f.write("instances.np.hcl", strings.Replace(instances, "attach {", "# attach {", 1))
+		f.apply()
+		f.write("instances.np.hcl", instances)
 	}
 	f.apply()
 	c := &chainTrial{fleet: f, random: rand.New(rand.NewPCG(seed, 0)), holds: map[string]patterns{}, volumeMiB: 128}
@@ -263,7 +290,24 @@ func (c *chainTrial) end() {
 func TestSnapshotChains(t *testing.T) {
 	tier.Of(t, tier.CI)
 	t.Parallel()
-	c := newChainTrial(t, "local", 1)
+	newChainTrial(t, "local", 1).takeEachWay()
+}
+
+func TestSnapshotChainsOfAnAdoptedGuest(t *testing.T) {
+	tier.Of(t, tier.All)
+	t.Parallel()
+	c := newChainTrial(t, "adopted local", 1)
+	found := c.attributes(`<source file='([^']+)'`)[0]
+	c.step(func(c *chainTrial) { c.goBackInstantly(c.take(false)) })
+	c.step(func(c *chainTrial) { c.drop("s1", false) })
+	if now := c.attributes(`<source file='([^']+)'`)[0]; now != found {
+		t.Errorf("without snapshots it has %s, and not %s", now, found)
+	}
+	c.taken = 0
+	c.takeEachWay()
+}
+
+func (c *chainTrial) takeEachWay() {
 	c.backUp()
 	take := func(c *chainTrial) { c.take(false) }
 	drop := func(name string) func(*chainTrial) { return func(c *chainTrial) { c.drop(name, false) } }
@@ -286,7 +330,10 @@ func TestRandomSnapshotChains(t *testing.T) {
 	for seed, kind := range []struct {
 		name, pool string
 		traits     []string
-	}{{"local", "local", nil}, {"shared", "shared", nil}, {"debian13", "local", []string{"release=trixie"}}} {
+	}{
+		{"local", "local", nil}, {"shared", "shared", nil}, {"debian13", "local", []string{"release=trixie"}},
+		{"adopted", "adopted local", nil},
+	} {
 		t.Run(kind.name, func(t *testing.T) {
 			c := newChainTrial(t, kind.pool, uint64(seed), kind.traits...)
 			for n := range 100 {

@@ -128,12 +128,12 @@ func (h host) StreamDisks(
 }
 
 func (h host) SnapshotDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
 ) (bool, error) {
 	if err := h.admit(ctx, pathsOf(disks)...); err != nil {
 		return false, err
 	}
-	return h.Host.SnapshotDisks(ctx, uuid, disks, progress)
+	return h.Host.SnapshotDisks(ctx, of, disks, progress)
 }
 
 func pathsOf(disks []hypervisor.DiskCopy) (paths []string) {

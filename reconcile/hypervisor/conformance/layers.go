@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -140,12 +142,18 @@ func testBases(t *testing.T, s *suite) {
 	must(t, s.a.MarkFile(ctx, id, base, mark))
 	overlay := func(below string) string {
 		top := s.createLayer(t, s.a, below, layerBytes)
-		_, err := s.a.SnapshotDisks(ctx, id, []hypervisor.DiskCopy{{Path: below, To: top, Overlays: true}}, nil)
+		_, err := s.a.SnapshotDisks(ctx, hypervisor.OfDomain(id), []hypervisor.DiskCopy{{Path: below, To: top, Overlays: true}}, nil)
 		must(t, err)
 		wantDisks(t, s.a, id, top)
 		wantMark(t, s.a, id, top, mark, true)
 		return top
 	}
+	lone := hypervisor.Owner{UUID: uuid.NewString(), Lone: &hypervisor.Content{Path: s.createLayer(t, s.a, "", layerBytes), Format: "qcow2"}}
+	must(t, s.a.MarkFile(ctx, lone.UUID, lone.Lone.Path, mark))
+	top := s.createLayer(t, s.a, lone.Lone.Path, layerBytes)
+	_, err := s.a.SnapshotDisks(ctx, lone, []hypervisor.DiskCopy{{Path: lone.Lone.Path, To: top, Overlays: true}}, nil)
+	must(t, err)
+	wantMark(t, s.a, s.defineDomain(t, hypervisor.Disk{Path: top, Format: "qcow2", Role: hypervisor.DiskRoot}).UUID, top, mark, true)
 	for _, power := range []func(context.Context, string) error{s.a.StartDomain, s.a.DestroyDomain} {
 		must(t, power(ctx, id))
 		middle := overlay(base)

@@ -19,7 +19,7 @@ func (p poolSuite) checkSnapshots(t *testing.T) {
 		must(t, p.a.SnapshotVolume(ctx, def.UUID, early))
 	}
 	must(t, p.a.StartDomain(ctx, def.UUID))
-	_, err := p.a.SnapshotDisks(ctx, def.UUID,
+	_, err := p.a.SnapshotDisks(ctx, hypervisor.OfDomain(def.UUID),
 		[]hypervisor.DiskCopy{{Path: root.Path, To: kept.Path}, {Path: local.Path, To: copied.Path}}, nil)
 	if !p.hasBackupJobs(t) {
 		wantErr(t, "take a snapshot without backup jobs", err, hypervisor.ErrUnsupported)
@@ -28,7 +28,7 @@ func (p poolSuite) checkSnapshots(t *testing.T) {
 	}
 	must(t, err)
 	if p.InstantSnapshots {
-		_, err = p.a.SnapshotDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: root.Path, To: early}}, nil)
+		_, err = p.a.SnapshotDisks(ctx, hypervisor.OfDomain(def.UUID), []hypervisor.DiskCopy{{Path: root.Path, To: early}}, nil)
 		wantErr(t, "take it again", err, hypervisor.ErrAborted)
 		must(t, p.b.DeleteSnapshot(ctx, early))
 		must(t, p.b.DeleteSnapshot(ctx, early))
@@ -58,7 +58,7 @@ func (p poolSuite) checkReadOnlySnapshot(t *testing.T) {
 	d, snapshot := p.diskOn(v, hypervisor.DiskRoot), v.Path+"@np-read-only"
 	d.ReadOnly = true
 	def := p.startGuest(t, d)
-	_, err := p.a.SnapshotDisks(ctx, def.UUID, []hypervisor.DiskCopy{{Path: v.Path, To: snapshot}}, nil)
+	_, err := p.a.SnapshotDisks(ctx, hypervisor.OfDomain(def.UUID), []hypervisor.DiskCopy{{Path: v.Path, To: snapshot}}, nil)
 	must(t, err)
 	must(t, p.a.DestroyDomain(ctx, def.UUID))
 	wantErr(t, "delete its volume", p.a.DeleteVolume(ctx, p.pool, v.Name), hypervisor.ErrState)

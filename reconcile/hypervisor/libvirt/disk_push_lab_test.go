@@ -113,7 +113,7 @@ func copyInEachWay(t *testing.T, lab *labtest.Lab) {
 			must(t, g.host.DestroyDomain(ctx, g.def.UUID))
 		}
 		copies, models := g.copies(3)
-		must(t, errorOf(g.host.SnapshotDisks(ctx, g.def.UUID, copies, nil)))
+		must(t, errorOf(g.host.SnapshotDisks(ctx, hypervisor.OfDomain(g.def.UUID), copies, nil)))
 		g.check("a "+state+" snapshot", copies, models)
 
 		copies, _ = g.copies(1)

@@ -23,14 +23,15 @@ import (
 
 // SnapshotDisks implements hypervisor.Snapshots.
 func (h *host) SnapshotDisks(
-	ctx context.Context, id string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
+	id := of.UUID
 	var paths, readOnly []string
 	for _, d := range disks {
 		paths = append(paths, d.Path)
 	}
 	ctx = h.apartIfOnCeph(ctx, id, paths...)
-	err = h.withOpenDisks(ctx, "snapshot", id, paths, func(dom golibvirt.Domain, open []openDisk) (err error) {
+	err = h.withDisksOf(ctx, "snapshot", of, paths, func(dom golibvirt.Domain, open []openDisk) (err error) {
 		var copies []backupCopy
 		var layers []hypervisor.Layer
 		names := map[string]string{}
@@ -51,7 +52,7 @@ func (h *host) SnapshotDisks(
 		}
 		calls := takingSnapshots(dom, names)
 		if len(layers) > 0 {
-			add, err := h.prepareOverlays(ctx, id, dom, layers)
+			add, err := h.prepareOverlays(ctx, of, dom, layers)
 			if err != nil {
 				return err
 			}
@@ -61,7 +62,7 @@ func (h *host) SnapshotDisks(
 			calls = append(calls, func(rpc *golibvirt.Libvirt) error { return push.begin(rpc, "") })
 		}
 		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.callAtOneInstant(ctx, dom, calls) })
-		if len(layers) > 0 && err == nil { // A copier's locks still keep the guest from starting on the bases.
+		if len(layers) > 0 && of.Lone == nil && err == nil { // A copier's locks still keep the guest from starting on the bases.
 			h.forgetDomain(dom)
 			err = h.pointAtTops(ctx, id, layers...)
 		}
@@ -87,12 +88,12 @@ func takingSnapshots(dom golibvirt.Domain, names map[string]string) (calls []fun
 	return calls
 }
 
-// prepareOverlays is prepareLayers for dom, which is the domain with an ID or its copier.
+// prepareOverlays is prepareLayers for dom, which is the domain of an owner or its copier.
 func (h *host) prepareOverlays(
-	ctx context.Context, id string, dom golibvirt.Domain, layers []hypervisor.Layer,
+	ctx context.Context, of hypervisor.Owner, dom golibvirt.Domain, layers []hypervisor.Layer,
 ) (func(*golibvirt.Libvirt) error, error) {
-	guest, err := domainRef(id)
-	if err == nil && guest.UUID != dom.UUID {
+	guest, err := domainRef(of.UUID)
+	if err == nil && of.Lone == nil && guest.UUID != dom.UUID {
 		err = h.checkUnsaved(ctx, guest)
 	}
 	if err != nil {

@@ -31,7 +31,7 @@ func (c *conn) StreamDisks(
 		}
 	}
 	if len(snapshots) > 0 {
-		_, err = c.takeSnapshots(ctx, "SnapshotDisks", "", snapshots)
+		_, err = c.takeSnapshots(ctx, "SnapshotDisks", hypervisor.Owner{}, snapshots)
 	}
 	if err == nil {
 		done, err = c.BackUpDisks(context.WithValue(ctx, streamKey{}, true), of, hypervisor.CopiesOf(disks), mark,

@@ -103,36 +103,45 @@ func (c *conn) AddLayers(ctx context.Context, uuid string, layers []hypervisor.L
 
 // addLayers gives a domain the layers that it doesn't have yet.
 func (t *txn) addLayers(h *host, d *domain, layers []hypervisor.Layer) error {
+	renames, err := t.prepareLayers(h, d, layers)
+	if len(renames) == 0 {
+		return err
+	}
+	return t.switchDisks(h, d, renames)
+}
+
+// prepareLayers gives the layers that a domain lacks the history of their bases, and returns the changes of its disks.
+func (t *txn) prepareLayers(h *host, d *domain, layers []hypervisor.Layer) ([]hypervisor.DiskRename, error) {
 	var files []layerFiles
 	var renames []hypervisor.DiskRename
 	for _, l := range layers {
 		f, err := t.w.findLayer(h, l)
 		switch {
 		case err != nil:
-			return err
+			return nil, err
 		case d.diskIndex(l.Top) >= 0:
 			continue
 		case d.diskIndex(l.Base) < 0:
-			return fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
+			return nil, fmt.Errorf("%w: it has no disk %s", hypervisor.ErrNotFound, l.Base)
 		case t.w.findFile(h, f.top.BackingPath).volume != f.base.volume || f.top.Bytes != f.base.Bytes:
-			return fmt.Errorf("%w: %s is no overlay of %s", hypervisor.ErrRefused, l.Top, l.Base)
+			return nil, fmt.Errorf("%w: %s is no overlay of %s", hypervisor.ErrRefused, l.Top, l.Base)
 		}
 		files, renames = append(files, f), append(renames, hypervisor.DiskRename{From: l.Base, To: l.Top})
 	}
 	if len(files) == 0 {
-		return nil
+		return nil, nil
 	}
 	if err := h.requireNoMerge(d.Def.UUID); err != nil {
-		return err
+		return nil, err
 	}
 	if err := d.requireNoJob(); err != nil {
-		return err
+		return nil, err
 	}
 	for _, f := range files {
 		f.top.takeHistory(f.base.volume)
 		t.logVolume(f.top.pool, f.top.name)
 	}
-	return t.switchDisks(h, d, renames)
+	return renames, nil
 }
 
 // takeHistory gives a volume the marks and the writeMark of the one whose place it takes.

@@ -15,8 +15,9 @@ import (
 
 // SnapshotDisks implements hypervisor.Snapshots. Faults match the end of a pause as method "ResumeDomain".
 func (c *conn) SnapshotDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
 ) (bool, error) {
+	uuid := of.UUID
 	quiesced, err := c.quiesce(ctx, uuid)
 	if err != nil {
 		return false, err
@@ -25,12 +26,12 @@ func (c *conn) SnapshotDisks(
 		return d.InstantName() != "" || d.Overlays
 	})
 	paused := hypervisor.CountKinds(disks) > 1 && c.withoutFaults().PauseDomain(ctx, uuid) == nil
-	data, err := c.takeSnapshots(ctx, "SnapshotDisks", uuid, disks)
+	data, err := c.takeSnapshots(ctx, "SnapshotDisks", of, disks)
 	if err == nil && paused {
 		err = c.ResumeDomain(ctx, uuid)
 	}
 	for i := 0; i < len(copies) && err == nil; i++ {
-		err = c.copyDisk(ctx, hypervisor.OfDomain(uuid), copies[i].Path, copies[i].To, progress, &capture{data: data[i]})
+		err = c.copyDisk(ctx, of, copies[i].Path, copies[i].To, progress, &capture{data: data[i]})
 		c.world.transact(func(t *txn) {
 			if made := t.w.findFile(c.host, copies[i].To); made.volume != nil {
 				made.Written = untracked // A guest goes back to it on purpose.
@@ -44,13 +45,15 @@ func (c *conn) SnapshotDisks(
 // SnapshotVolume implements hypervisor.Snapshots.
 func (c *conn) SnapshotVolume(ctx context.Context, _, snapshot string) error {
 	volume, _, _ := strings.Cut(snapshot, "@")
-	_, err := c.takeSnapshots(ctx, "SnapshotVolume", "", []hypervisor.DiskCopy{{Path: volume, To: snapshot}})
+	_, err := c.takeSnapshots(ctx, "SnapshotVolume", hypervisor.Owner{}, []hypervisor.DiskCopy{{Path: volume, To: snapshot}})
 	return err
 }
 
 // takeSnapshots takes the instant snapshots and lays the overlays among disks, and returns what the others hold at that
 // instant.
-func (c *conn) takeSnapshots(ctx context.Context, method, uuid string, disks []hypervisor.DiskCopy) ([]Data, error) {
+func (c *conn) takeSnapshots(
+	ctx context.Context, method string, of hypervisor.Owner, disks []hypervisor.DiskCopy,
+) ([]Data, error) {
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped {
 		return nil, c.admissionError(method, admitted)
@@ -85,11 +88,15 @@ func (c *conn) takeSnapshots(ctx context.Context, method, uuid string, disks []h
 		if len(layers) == 0 {
 			return others, nil
 		}
-		d, err := c.host.findDomain(uuid)
+		d, err := c.host.findOwner(of)
 		if err != nil {
 			return nil, err
 		}
-		if err := t.addLayers(c.host, d, layers); err != nil {
+		renames, err := t.prepareLayers(c.host, d, layers)
+		if err == nil && of.Lone == nil && len(renames) > 0 {
+			err = t.switchDisks(c.host, d, renames)
+		}
+		if err != nil {
 			return nil, err
 		}
 		for _, l := range layers {

@@ -7,10 +7,10 @@ import (
 )
 
 func (t timedHost) SnapshotDisks(
-	ctx context.Context, uuid string, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
+	ctx context.Context, of hypervisor.Owner, disks []hypervisor.DiskCopy, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
 	err = t.doCopy(ctx, "SnapshotDisks", func(ctx context.Context) (err error) {
-		quiesced, err = t.host.SnapshotDisks(ctx, uuid, disks, progress)
+		quiesced, err = t.host.SnapshotDisks(ctx, of, disks, progress)
 		return err
 	})
 	return quiesced, err

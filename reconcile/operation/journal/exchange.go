@@ -10,18 +10,20 @@ import (
 
 // RestoredName returns the name of the file that replaces a disk in an attempt.
 func (j Journal) RestoredName(d state.NamedDisk, token, format string) string {
+	owner, role := j.Instance.UUID, hypervisor.DiskRole(d.Name)
 	if d.IsVolume() {
-		return disk.MovedName(d.Volume.UUID, hypervisor.DiskVolume, j.Instance.Generation, token, format)
+		owner, role = d.Volume.UUID, hypervisor.DiskVolume
 	}
 	if j.Op != nil && j.Op.Action == state.RebuildOrRestore && j.Op.SourceSnapshot() != nil {
 		s := j.Op.SourceSnapshot()
 		for _, p := range s.Parts {
-			if p.Disk.Owner != "" && p.Returns(s, j.Instance.UUID, j.Instance.Host, j.Instance.PoolOf(d.Disk)) {
+			isAlike := d.IsVolume() || p.Disk.Owner != "" || p.Of.Name == d.Name
+			if isAlike && p.Returns(s, owner, j.Instance.Host, j.Instance.PoolOf(d.Disk)) {
 				return disk.OverlayName(p.Disk, d.Index, j.Instance.Generation, token)
 			}
 		}
 	}
-	return disk.MovedName(j.Instance.UUID, hypervisor.DiskRole(d.Name), j.Instance.Generation, token, format)
+	return disk.MovedName(owner, role, j.Instance.Generation, token, format)
 }
 
 // RelocatedRef refers to the file that an attempt makes for disk i, when a recovery takes the disk out of a lost pool.

@@ -95,7 +95,7 @@ func (j Journal) SnapshotFile(root state.Disk, token string) state.Disk {
 func (j Journal) baseFiles(p Part, token string, stage Stage) []File {
 	seal := sealFile(p.From, token)
 	if j.Op.Instance == "" {
-		return []File{seal, newFile(p.Overlay, p.Snapshot(), stage, Labelled)}
+		return []File{seal, newFile(p.Overlay, p.Snapshot(), stage, JobTarget|Labelled)}
 	}
 	seal.traits = JobTarget // The guest may still be frozen, or a copier may have its disks.
 	return []File{seal}
