@@ -14,6 +14,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -276,6 +277,34 @@ func TestUnusedTPMWaitsForItsHostIfAStartMayHaveUsedIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Nothing looks at a guest while it is being migrated.
+func TestTPMOfAGuestThatWasStartedDuringItsMoveWaitsForItsHost(t *testing.T) {
+	tier.Of(t, tier.CI)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3, true)
+		f.startController()
+		defer f.kill()
+		windows(f)
+		f.setPower(spec.Stopped)
+		f.applyOnFirst()
+		f.must(f.c.Housekeeping(t.Context()))
+		f.kill()
+		f.startWithHook("define", operation.Before, func() {
+			f.must(f.openHost(1).StartDomain(t.Context(), f.only().UUID))
+			f.world.SetCondition("kvm1", sim.Down)
+		})
+		f.asks = []plan.Ask{{Action: plan.AskMigrate, Instance: "instance.vm", Cold: true}}
+		f.approve()
+		time.Sleep(10 * time.Minute)
+		f.killHost(1)
+		f.apply()
+		if f.apply(); f.only().Host != "host.kvm1" {
+			t.Fatalf("it has left without its TPM\n%s", f.dump())
+		}
+		f.checkPlanSays("is not evacuated from kvm1: the state of its TPM is on that host")
+	})
 }
 
 func TestFirmwareOutlivesAStartWithABlankTPM(t *testing.T) {

@@ -159,6 +159,28 @@ func TestTrashInAFolderThatBecameShared(t *testing.T) {
 	}
 }
 
+// Two hosts have a former file of the guest under one name, and only the first is due when their folder gets shared.
+func TestSharedNamesakesStayAsLongAsTheLater(t *testing.T) {
+	tier.Of(t, tier.CI)
+	inFleet(t, func(t *testing.T, f *fleet) {
+		def := strangerWithOneDisk()
+		f.wantAdopted(def)
+		f.apply()
+		f.do(plan.Ask{Action: plan.AskMigrate, Instance: "instance.old1"})
+		time.Sleep(spec.DefaultTrashRetention / 2)
+		f.do(plan.Ask{Action: plan.AskSnapshot, Instance: "instance.old1", Name: "copy"})
+		f.do(plan.Ask{Action: plan.AskRestore, Instance: "instance.old1", Snapshot: "copy"})
+		f.world.ShareFolder("/srv/vms")
+		f.spec.Pools[0].Shared = true
+		f.apply()
+		time.Sleep(spec.DefaultTrashRetention/2 + time.Hour)
+		f.must(f.c.Housekeeping(t.Context()))
+		if !f.fileIsThere(def.Disks[0].Path) {
+			t.Error("the file is deleted before its time")
+		}
+	})
+}
+
 func TestSharedTrashWaitsForEveryHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, true)

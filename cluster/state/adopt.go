@@ -216,7 +216,7 @@ func (st State) refreshed(c *Refresh) *Instance {
 	for _, d := range c.Disks {
 		files = append(files, d.Path)
 	}
-	if in.compareDisks(files, nil).hidesOverlay() { // The host may have been read before a snapshot or a merge.
+	if len(st.findEditsOfChains(in, files, nil)) > 0 {
 		return nil
 	}
 	next := st.WithFound(in, new(c.Found), c.Disks)
@@ -244,6 +244,7 @@ func (t *transition) refresh(c *Refresh) *Refusal {
 	}
 	if next := t.refreshed(c); next != nil {
 		t.setInstance(next)
+		t.followChains(next)
 	}
 	return nil
 }
@@ -287,6 +288,8 @@ func (t *transition) recordAdoption(op *Operation) {
 		return
 	}
 	t.setPhase(op.Instance, Active)
+	adopted, _ := t.Instances.Get(string(op.Instance))
+	t.followChains(adopted)
 	t.Forgotten = t.Forgotten.Without(op.Build.UUID)
 	h := t.hostCopy(op.To)
 	foreign := &h.Inventory.Foreign

@@ -59,7 +59,7 @@ func (s *DiskSnapshot) Overlays(name string) bool {
 // TrashedBases yields the bases of discarded snapshots.
 func (st State) TrashedBases() iter.Seq2[string, *Trash] { return st.Trash.Prefix(basePrefix) }
 
-// Base is the file of a base, and the bytes that it takes. Hosts aren't asked for those, because it doesn't change.
+// Base is the file of a base, and the bytes that it takes. The record has those, so that no plan has to measure it.
 type Base struct {
 	HostedDisk
 	Used int64
@@ -76,11 +76,43 @@ func (st State) Bases() iter.Seq[Base] {
 			}
 		}
 		for _, trash := range st.TrashedBases() {
-			if d := trash.Disks[0]; !yield(Base{HostedDisk{trash.Host, trash.Pool, d}, cmp.Or(trash.Used, d.Bytes)}) {
+			if !yield(Base{trash.base(), cmp.Or(trash.Used, trash.Disks[0].Bytes)}) {
 				return
 			}
 		}
 	}
+}
+
+func (trash *Trash) base() HostedDisk { return HostedDisk{trash.Host, trash.Pool, trash.Disks[0]} }
+
+// IsBaseOn reports whether a host sees a base at a path.
+func (st State) IsBaseOn(host spec.Address, file string) bool {
+	return st.findBase(host, file).Disk.Path != ""
+}
+
+func (st State) findBase(host spec.Address, file string) HostedDisk {
+	for base := range st.Bases() {
+		if base.Disk.Path == file && (base.Host == host || base.Pool.Shared) {
+			return base.HostedDisk
+		}
+	}
+	return HostedDisk{}
+}
+
+// SnapshotNeeding returns a snapshot that has a file of a host as its base, or may stand on it. It may return nil.
+func (st State) SnapshotNeeding(host spec.Address, file string) *DiskSnapshot {
+	base := st.findBase(host, file)
+	if base.Disk.Path == "" {
+		return nil
+	}
+	for _, s := range st.Snapshots.All() {
+		if slices.ContainsFunc(s.Parts, func(p SnapshotPart) bool {
+			return p.IsBase() && HostedDisk{s.Host, p.Pool, p.Disk}.Lineage() == base.Lineage()
+		}) {
+			return s
+		}
+	}
+	return nil
 }
 
 // Lineage returns what a disk's file has in common with its bases in the same pool, or "" if it can have none. Unless the
@@ -104,16 +136,6 @@ func (st State) BasesByLineage() map[string][]Base {
 		all[base.Lineage()] = append(all[base.Lineage()], base)
 	}
 	return all
-}
-
-// BaseAmong returns the path of a base that is one of an instance's disks, or "".
-func (st State) BaseAmong(in *Instance) string {
-	for base := range st.Bases() {
-		if slices.ContainsFunc(in.Disks, func(d Disk) bool { return in.Hosted(d).Key() == base.Key() }) {
-			return base.Disk.Path
-		}
-	}
-	return ""
 }
 
 // OwnersOf returns the UUIDs of the guests and volumes whose files an operation may open.
@@ -237,7 +259,7 @@ func (in *Instance) TakesOverlays() bool {
 // TakesOverlay reports whether the file of a disk in a pool can become a base.
 func (d *Disk) TakesOverlay(pool Pool) bool {
 	return pool.Traits().Overlays && d.Format == pool.Traits().Format && !d.Volume.ReadOnly &&
-		(d.Found || OwnerOfFile(d.Path) != "")
+		(d.Found && path.Clean(d.Path) == d.Path || OwnerOfFile(d.Path) != "")
 }
 
 // KeepsBases reports whether all members know snapshots that keep the files of their disks.

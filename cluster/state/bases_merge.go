@@ -82,6 +82,9 @@ func (t *transition) mergeBase(c *MergeBase) *Refusal {
 		return refused
 	}
 	t.Trash = t.Trash.Without(trash.ID)
+	t.setLastUse(func(base HostedDisk, last time.Time) bool { // The merge has written to both.
+		return base.Key() == trash.base().Key() && trash.MayBeOthers() || base.Disk.Path == trash.Merge.Above && !last.IsZero()
+	})
 	t.addEvent(trash.deletionEvent())
 	return nil
 }
@@ -136,7 +139,7 @@ func (t *transition) trashOfPart(address, host spec.Address, p SnapshotPart, ret
 	id := InstanceUUID(t.ClusterID, spec.Address(name), 0)
 	trash := &Trash{
 		ID: id, Instance: address, UUID: id, Host: host, Pool: p.Pool, Disks: []Disk{p.Disk}, Seal: p.Seal, Used: p.Used,
-		At: t.Time, Expires: t.Time.Add(retention),
+		LastUse: p.LastUse, At: t.Time, Expires: t.Time.Add(retention),
 	}
 	if p.IsBase() {
 		trash.ID = basePrefix + id

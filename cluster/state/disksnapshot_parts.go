@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -33,6 +34,8 @@ type SnapshotPart struct {
 	// Seal is the token of the seal beside a base, and Used the bytes that the base takes; see IsBase.
 	Seal string `json:"seal,omitempty"`
 	Used int64  `json:"used,omitempty"`
+	// LastUse is when novaplan last may have written to a base that its guest has left; see Trash.MayBeOthers.
+	LastUse time.Time `json:"last_use,omitzero"`
 	// First is the Key that a copy had before it was moved.
 	First string `json:"first,omitempty"`
 	// Overlay is the file in which the disk goes on. Only the command that records the snapshot has it.

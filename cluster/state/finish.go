@@ -127,7 +127,6 @@ func (t *transition) finish(c *Finish) *Refusal {
 	}
 	before, _ := t.Instances.Get(string(op.Instance))
 	t.makeRootRestorable(op, before)
-	t.noteUseOfBases(before)
 	if before != nil && found != nil && op.Recovery.LeavesPool() {
 		t.setInstance(op.Recovery.Relocate(before))
 	}
@@ -164,6 +163,7 @@ func (t *transition) finish(c *Finish) *Refusal {
 	}
 	t.followOperation(op, before)
 	t.followLayers(op, before)
+	t.noteLeftBases(op, before)
 	t.addOperationEvent(op, t.describeOperation(op)+ended)
 	return nil
 }

@@ -214,15 +214,16 @@ func (st State) TPMVersion(in *Instance) string {
 	return in.TPM().Version
 }
 
-// HasUnusedTPM reports whether a guest is off, and its host was seen to have no state of its TPM. A start that has
-// failed since may have run the guest all the same.
+// HasUnusedTPM reports whether a guest is off, and its host was seen to have no state of its TPM. The guest may have
+// run all the same if an operation has failed since, because nothing else looks at it meanwhile.
 func (st State) HasUnusedTPM(in *Instance) bool {
 	f := st.FirmwareOf(in.UUID)
 	if !in.Stopped || f == nil || f.Failed || f.TPMVersion == "" || f.TPM.IsSaved() || f.Host != in.Host {
 		return false
 	}
 	for _, op := range st.Operations.All() {
-		if op.Instance == in.Address && op.Action == StartUp && op.Phase == Failed && !op.Ended.Before(f.At) {
+		isBroken := op.Phase == Failed || op.Phase == Revoked && !op.Started.IsZero()
+		if op.Instance == in.Address && !op.Kind.FromDead() && isBroken && !op.Ended.Before(f.At) {
 			return false
 		}
 	}

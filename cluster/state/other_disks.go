@@ -54,11 +54,19 @@ func (in *Instance) HasDisks(files []string) bool {
 //
 // A disk that was merely detached is none, and neither is a file of ours in the definition, which a late call leaves
 // there, unless it stands on a recorded disk. The record follows the definition of an adopted guest, except for its
-// volumes and the overlays of its snapshots. A recorded Layer counts as its disk.
-func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
+// volumes and the disks that have bases. A recorded Layer counts as its disk.
+func (st State) OtherDisks(in *Instance, use DisksInUse) []OtherDisk {
 	if mutant.RollBackSnapshot {
 		return nil
 	}
+	others := in.otherDisks(use)
+	if len(others) == 0 && in.Found != nil {
+		return st.findEditsOfChains(in, use.Defined, use.Backing)
+	}
+	return others
+}
+
+func (in *Instance) otherDisks(use DisksInUse) []OtherDisk {
 	adopted, layers := in.Found != nil, in.LayersOn(in.Disks)
 	use.Defined, use.Live = BelowLayers(use.Defined, layers), BelowLayers(use.Live, layers)
 	if len(use.Live) > 0 && !(adopted && slices.Equal(use.Live, use.Defined)) {
@@ -74,7 +82,7 @@ func (in *Instance) OtherDisks(use DisksInUse) []OtherDisk {
 		return nil
 	}
 	c := in.compareDisks(use.Defined, use.Backing)
-	if adopted && (c.hidesVolume(use.Backing) || c.hidesOverlay()) ||
+	if adopted && c.hidesVolume(use.Backing) ||
 		!adopted && (c.overlaid || len(c.foreign) > 0 || c.lacksRoot && len(c.own) == 0) {
 		return c.pairs(c.foreign)
 	}

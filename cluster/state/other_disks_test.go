@@ -52,7 +52,7 @@ func TestOtherDisks(t *testing.T) {
 			in.Found = &state.Found{}
 		}
 		var got []string
-		for _, o := range in.OtherDisks(state.DisksInUse{
+		for _, o := range new(state.State).OtherDisks(in, state.DisksInUse{
 			Defined: strings.Fields(c.defined), Live: strings.Fields(c.live), Backing: strings.Fields(c.backing),
 		}) {
 			got = append(got, o.Recorded+">"+o.Used)

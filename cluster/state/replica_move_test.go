@@ -100,11 +100,11 @@ func TestFailedColdMoveKeepsOnlyBasesThatWereChecked(t *testing.T) {
 func TestRecordedLayerCountsAsItsDisk(t *testing.T) {
 	m := newReplicaMachine(t)
 	use := DisksInUse{Defined: []string{"np-top", "np-eph"}, Backing: []string{"np-root"}}
-	if len(m.guest().OtherDisks(use)) == 0 {
+	if len(new(State).OtherDisks(m.guest(), use)) == 0 {
 		t.Error("an unknown overlay counts as the disk")
 	}
 	m.addLayer("np-root", "np-top")
-	if others := m.guest().OtherDisks(use); len(others) > 0 || !slices.Contains(use.Defined, "np-top") {
+	if others := new(State).OtherDisks(m.guest(), use); len(others) > 0 || !slices.Contains(use.Defined, "np-top") {
 		t.Errorf("with its layer it %v, and the list is %v", others, use.Defined)
 	}
 	if m.st.Holders()(&Trash{Host: h0, Disks: []Disk{{Path: "np-top"}}}) != web0 {

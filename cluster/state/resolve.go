@@ -24,10 +24,12 @@ type Resolve struct {
 	Discarded []Instance `json:"discarded,omitempty"`
 	// Litter are the remaining files that go to the trash.
 	Litter []HostedDisk `json:"litter,omitempty"`
-	// Spoiled are the snapshots whose bases are disks of Kept, or stand on those.
-	Spoiled []spec.Address `json:"spoiled,omitempty"`
-	Why     string         `json:"why"` // a clause for the history
-	By      string         `json:"by,omitempty"`
+	// Spoiled are the snapshots whose bases the guest writes to, or that stand on those. SpoiledTrash are such former disks,
+	// which become Litter.
+	Spoiled      []spec.Address `json:"spoiled,omitempty"`
+	SpoiledTrash []HostedDisk   `json:"spoiled_trash,omitempty"`
+	Why          string         `json:"why"` // a clause for the history
+	By           string         `json:"by,omitempty"`
 }
 
 // HostedDisk is a file, and where it is.
@@ -74,6 +76,9 @@ func (t *transition) resolve(c *Resolve) *Refusal {
 	}
 	for _, snapshot := range c.Spoiled {
 		t.discardSnapshot(snapshot, snapshotRetention)
+	}
+	for _, f := range c.SpoiledTrash {
+		t.takeOutOfTrash(f)
 	}
 	t.recordKept(c)
 	t.resolveLayers(old)
@@ -214,7 +219,7 @@ func (t *transition) trashDiscarded(c *Resolve, owner *Instance) {
 		t.trashRestoredOver(name, &other, disks)
 		t.makeRootRestorable(name, &other)
 	}
-	for _, f := range c.Litter {
+	for _, f := range slices.Concat(c.Litter, c.SpoiledTrash) {
 		if !isUsed(f) && !t.HasInTrash(f.Host, f.Pool, f.Disk.Path) {
 			there := *owner
 			there.Host, there.Pool, there.TrashRetention = f.Host, f.Pool, t.retentionOf(owner, f.Disk)

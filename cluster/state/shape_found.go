@@ -129,7 +129,7 @@ func findDisk(devices *xmlpatch.Element, d Disk) (found *xmlpatch.Element) {
 		switch name := source.Attr("file") + source.Attr("dev") + source.Attr("volume") + source.Attr("name"); {
 		case name == d.Path:
 			return e
-		case name != "" && (name == d.FirstPath || found == nil && path.Base(name) == path.Base(d.Path)):
+		case name != "" && (name == d.FirstPath || name == d.Documented || found == nil && path.Base(name) == path.Base(d.Path)):
 			found = e
 		}
 	}

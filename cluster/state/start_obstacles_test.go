@@ -60,7 +60,7 @@ func TestOnlyAKernelNameMayBeRenamedUnderARunningGuest(t *testing.T) {
 	const stable = "/dev/disk/by-id/wwn-1"
 	in := &Instance{Found: &Found{}, Disks: []Disk{{Path: stable, Borrowed: true}}}
 	for live, want := range map[string]int{"/dev/sdb": 0, "/dev/disk/by-id/wwn-2": 1, "/srv/copy.img": 1} {
-		if got := in.OtherDisks(DisksInUse{Defined: []string{stable}, Live: []string{live}}); len(got) != want {
+		if got := new(State).OtherDisks(in, DisksInUse{Defined: []string{stable}, Live: []string{live}}); len(got) != want {
 			t.Errorf("on %s: %v", live, got)
 		}
 	}

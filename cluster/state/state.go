@@ -467,7 +467,7 @@ type Trash struct {
 	Seal  string    `json:"seal,omitempty"`
 	Used  int64     `json:"used,omitempty"`
 	Merge *MergeJob `json:"merge,omitempty"`
-	// LastUse is when an operation of its guest last ended, if HasFoundName.
+	// LastUse is that of a SnapshotPart.
 	LastUse time.Time `json:"last_use,omitzero"`
 	// Spent is set on a file that a snapshot has left by a move or a merge. The snapshot itself wasn't discarded.
 	Spent bool `json:"spent,omitempty"`

@@ -209,9 +209,13 @@ func (r *restoreCommand) run() (err error) {
 		return fmt.Errorf("%s doesn't exist, so it has no replica; without -replica, it is made from a backup",
 			r.at.Address)
 	}
-	if !r.isRecorded(r.at.Status) &&
-		(r.request.Snapshot == "" || state.IsInTrash(r.request.Snapshot) || r.at.Address.Kind() == "instance") {
+	switch {
+	case r.isRecorded(r.at.Status):
+	case r.request.Snapshot == "" || state.IsInTrash(r.request.Snapshot) || r.at.Address.Kind() == "instance":
 		return r.createAndRestore()
+	case r.at.Address.Kind() == "volume":
+		return fmt.Errorf("%s doesn't exist; to make it from a snapshot, write a volume block with `snapshot = %s`, and apply",
+			r.at.Address, blockAddress("snapshot", r.request.Snapshot))
 	}
 	if err := r.checkPlaceUnnamed(); err != nil {
 		return err

@@ -170,7 +170,7 @@ func (f *finder) compareInstance(in *state.Instance, d *observed.Domain) {
 		f.add(AutostartOn, in.Address, "",
 			"libvirt's autostart is on, which could start a second copy after an evacuation")
 	}
-	if others := d.OtherDisks(in); len(others) > 0 {
+	if others := d.OtherDisks(f.State, in); len(others) > 0 {
 		f.add(Disk, in.Address, "other", fmt.Sprintf("it is frozen: its domain %s; `novaplan plan` shows how to go on",
 			others[0]))
 		f.comparePower(in, d)

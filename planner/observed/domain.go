@@ -85,7 +85,7 @@ type HandEdit struct {
 }
 
 // OtherDisks returns the differences between the domain's disks and those of its instance that must not be repaired.
-func (d *Domain) OtherDisks(in *state.Instance) []state.OtherDisk {
+func (d *Domain) OtherDisks(st state.State, in *state.Instance) []state.OtherDisk {
 	if d.LiveDisks == nil && in.HasDisks(d.Disks) {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (d *Domain) OtherDisks(in *state.Instance) []state.OtherDisk {
 	if use.Live == nil && d.Power.Active() {
 		use.Live = d.Disks
 	}
-	return in.OtherDisks(use)
+	return st.OtherDisks(in, use)
 }
 
 // MissesAutostart reports whether the guest would run if libvirt had started it with its host, and nothing else will

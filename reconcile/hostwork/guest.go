@@ -88,10 +88,10 @@ func (g *Guest) CheckDisksInUse(ctx context.Context, address spec.Address, d *hy
 	if err != nil {
 		return err
 	}
-	others := in.OtherDisks(use)
+	others := g.Record.State().OtherDisks(in, use)
 	if len(others) == 0 && in.Found != nil && g.TakesLiveDisks {
 		// The record follows it only between operations.
-		others = in.OtherDisks(state.DisksInUse{Live: d.Disks, Backing: use.Backing})
+		others = g.Record.State().OtherDisks(in, state.DisksInUse{Live: d.Disks, Backing: use.Backing})
 	}
 	for _, o := range others {
 		isOurs := in.IsOwnFile(o.Used) && !o.Overlaid || slices.ContainsFunc(g.Instance.Disks, func(d state.Disk) bool {

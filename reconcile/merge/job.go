@@ -290,7 +290,11 @@ func (j *job) checkDomain(ctx context.Context) error {
 		return waitsf("the domain of %s is not as recorded", j.guest.Address)
 	}
 	j.wasOff = d.Power == hypervisor.PowerOff
-	return nil
+	found, err := j.h.InspectDisks(ctx, j.guest.UUID)
+	if slices.ContainsFunc(found.Disks, func(d hypervisor.FoundDisk) bool { return d.Path == j.overlay && d.Snapshots > 0 }) {
+		return waitsf("the merge would lose the snapshots inside %s; `virsh snapshot-list` may name them", j.overlay)
+	}
+	return err
 }
 
 // areRecorded reports whether a domain has the same files of the owner as the recorded guest.

@@ -32,7 +32,7 @@ func (r *Runner) checkDestName(ctx context.Context, i int) (free bool, err error
 	d := r.inst.Disks[i]
 	pool, isLeft := r.inst.PoolOf(d), len(r.journal().StepsWith(journal.FileStep(journal.StepLeft, i, ""))) > 0
 	if isLeft || r.env.Record.State().HasInTrash(r.op.To, pool, d.Path) || len(r.rivalsFor(d)) > 0 ||
-		state.IsAdoptedOverlay(d.Path) || r.isBaseAtDest(d) {
+		state.IsAdoptedOverlay(d.Path) || r.env.Record.State().IsBaseOn(r.op.To, d.Path) {
 		return false, nil
 	}
 	has, err := r.fileExists(ctx, disk.At(r.op.To, pool, d.Path))
@@ -42,11 +42,6 @@ func (r *Runner) checkDestName(ctx context.Context, i int) (free bool, err error
 			r.hostName(r.op.To), d.Path, r.hostName(r.op.From))
 	}
 	return !r.isDoubted(d.Path), err
-}
-
-// isBaseAtDest reports whether a snapshot has a file with the path of a disk at the destination.
-func (r *Runner) isBaseAtDest(d state.Disk) bool {
-	return r.env.Record.State().BaseAmong(&state.Instance{Host: r.op.To, Pool: r.inst.Pool, Disks: []state.Disk{d}}) != ""
 }
 
 // isDoubted reports whether a deletion of a file may still arrive at the destination.

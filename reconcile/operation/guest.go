@@ -30,7 +30,14 @@ func (r *Runner) describeGuest(ctx context.Context) (g state.BackupGuest, err er
 		return g, err
 	}
 	document, err := r.currentDocument(ctx)
-	return r.env.Record.State().Shaped(g, r.inst, document), err
+	in := *r.inst
+	in.Disks = slices.Clone(in.Disks)
+	if r.op.Kind == state.OfDisks {
+		for _, p := range r.overlaidParts() { // The domain has those already.
+			in.Disks[p.Index].Documented = p.Overlay.Path()
+		}
+	}
+	return r.env.Record.State().Shaped(g, &in, document), err
 }
 
 // currentDocument returns the definition of an adopted guest, which its owner may have edited since the last plan.

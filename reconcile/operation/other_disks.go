@@ -52,9 +52,9 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 	if !ok || r.op.Action == state.Create || mutant.RollBackSnapshot {
 		return nil
 	}
-	if r.op.Action == state.RecreateDomain { // Only its disks come from the plan.
-		if base := r.env.Record.State().BaseAmong(inst); base != "" {
-			return fmt.Errorf("%w: %s holds a snapshot now; plan again", hostwork.ErrOtherDisks, base)
+	for _, d := range inst.Disks {
+		if r.op.Action == state.RecreateDomain && r.env.Record.State().IsBaseOn(inst.Host, d.Path) { // They come from its plan.
+			return fmt.Errorf("%w: %s holds a snapshot now; plan again", hostwork.ErrOtherDisks, d.Path)
 		}
 	}
 	if r.op.Kind.FromDead() && inst.Host != in.Host { // The dead host can't merge the layers on shared disks.
@@ -85,7 +85,7 @@ func (r *Runner) checkDefinable(ctx context.Context, inst *state.Instance) error
 // brings such a file back.
 func checkNoFormerDisk(ctx context.Context, r *Runner) error {
 	st := r.env.Record.State()
-	if r.inst.Generation == 1 || st.Trash.Len() == 0 {
+	if r.inst.Generation == 1 || st.Trash.Len()+st.Snapshots.Len() == 0 {
 		return nil
 	}
 	h, err := r.host(ctx, r.inst.Host)
@@ -98,6 +98,9 @@ func checkNoFormerDisk(ctx context.Context, r *Runner) error {
 	}
 	recorded, err := r.recordedInstance() // An undo starts it on these disks, not on those of the working copy.
 	for _, file := range d.Disks {
+		if !slices.ContainsFunc(r.inst.Disks, func(d state.Disk) bool { return d.Path == file }) && st.IsBaseOn(r.inst.Host, file) {
+			return fmt.Errorf("%w: domain %s names %s, which holds a snapshot; plan again", ErrInvalid, d.Name, file)
+		}
 		if err == nil && isFormerFile(st, r.inst, file) && isFormerFile(st, recorded, file) {
 			return fmt.Errorf("%w: domain %s names %s, which was replaced and is in the trash; plan again",
 				ErrInvalid, d.Name, file)

@@ -58,9 +58,6 @@ func takeParts(ctx context.Context, r *Runner) error {
 	case err != nil:
 	case r.op.Instance != "":
 		err = r.takeFromDomain(ctx, h, parts)
-		if errors.Is(err, hypervisor.ErrUnsupported) && len(r.overlaidParts()) > 0 {
-			return r.copyInstead(ctx, err)
-		}
 	case p.IsBase(): // Only QEMU carries the marks of backups over.
 		_, err = h.SnapshotDisks(ctx, r.diskOwner(), []hypervisor.DiskCopy{{Path: p.Path, To: p.Overlay.Path(), Overlays: true}}, nil)
 	case r.op.CopiesBase():
@@ -71,6 +68,9 @@ func takeParts(ctx context.Context, r *Runner) error {
 		err = h.SnapshotVolume(ctx, r.inst.UUID, p.To.Path())
 	default:
 		err = r.fillPart(ctx, p, p.From, p.Format)
+	}
+	if errors.Is(err, hypervisor.ErrUnsupported) && len(r.overlaidParts()) > 0 {
+		return r.copyInstead(ctx, err)
 	}
 	for _, p := range parts {
 		if err == nil && p.Scratch.Name != "" {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -178,7 +179,7 @@ func verifyMovedParts(ctx context.Context, r *Runner) error {
 	parts := slices.Clone(s.AllParts())
 	for _, p := range r.journal().MovedParts(r.lastAttempt()) {
 		moved := &parts[p.Position]
-		moved.Pool, moved.Disk = p.To.RecordedPool(), p.Copy()
+		moved.Pool, moved.Disk, moved.LastUse = p.To.RecordedPool(), p.Copy(), time.Time{}
 		if err := r.verifyMovedPart(ctx, p, moved); err != nil {
 			return fmt.Errorf("%s: %w", p.Of.Name, err)
 		}

@@ -30,7 +30,7 @@ func (r *Runner) copyInstead(ctx context.Context, refusal error) error {
 }
 
 // mayOverlay reports whether the disks that were planned for it can get overlays now. The memory of a suspended guest
-// belongs to its present files.
+// belongs to its present files, and a revert to a snapshot of libvirt's or QEMU's would rewrite a base.
 func (r *Runner) mayOverlay(ctx context.Context) (bool, error) {
 	if r.isCommitted(stepNoOverlays) {
 		return false, nil
@@ -39,11 +39,22 @@ func (r *Runner) mayOverlay(ctx context.Context) (bool, error) {
 		return r.op.Snapshot.Overlaid != "", nil
 	}
 	power, err := r.power(ctx, r.inst.Host)
-	if err != nil || power != hypervisor.PowerSaved && r.inst.TakesOverlays() {
-		return err == nil, err
+	if err != nil {
+		return false, err
 	}
-	r.warn(fmt.Sprintf("%s can't go on in overlays now, so its disks are copied in full", r.inst.Address))
-	return false, nil
+	if power == hypervisor.PowerSaved || !r.inst.TakesOverlays() {
+		r.warn(fmt.Sprintf("%s can't go on in overlays now, so its disks are copied in full", r.inst.Address))
+		return false, nil
+	}
+	g, err := r.inspectGuest(ctx)
+	if err != nil {
+		return false, err
+	}
+	o := g.Verdict().Obstacles.To(state.CanChangePool, state.CanMirror)
+	if o != nil {
+		r.warn("its disks are copied in full, because " + o.Why)
+	}
+	return o == nil, nil
 }
 
 // overlaidParts returns the parts of the latest attempt that keep the files of their disks.

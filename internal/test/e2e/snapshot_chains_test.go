@@ -305,6 +305,10 @@ func TestSnapshotChainsOfAnAdoptedGuest(t *testing.T) {
 	}
 	c.taken = 0
 	c.takeEachWay()
+	clone := c.run("restore", "instance.clone", "-snapshot", c.take(false), "-pool", "local", "-auto-approve").ok()
+	if said := clone.stdout + clone.stderr; strings.Contains(said, "unknown") {
+		t.Errorf("a clone doesn't get the guest's hardware:\n%s", said)
+	}
 }
 
 func (c *chainTrial) takeEachWay() {

@@ -112,6 +112,11 @@ func (a *adopter) refuseDisks(g guest, b *state.Instance) bool {
 				"Mount its storage, or take the disk out of the domain.")
 			return true
 		}
+		if s := a.given.State.SnapshotNeeding(g.host.Address(), d.Path); s != nil {
+			a.refuse(g.block, fmt.Sprintf("its disk %s is a file of %s", d.Path, s.Address),
+				"The guest's writes spoil that snapshot. First run "+advise.Command("snapshot delete %s", s.Address.Local())+".")
+			return true
+		}
 		for _, other := range a.writers[d.Path] {
 			if other.domain != g.domain && (other.host == g.host || b.PoolOf(d).Shared) {
 				a.refuse(g.block, fmt.Sprintf("domain %s on %s has its disk %s too",

@@ -55,7 +55,7 @@ func findOtherDisks(st state.State, have *state.Instance, seen *observed.Fleet) 
 	}
 	for i := range h.Domains {
 		if d := &h.Domains[i]; d.UUID == have.UUID && d.Generation >= have.Generation {
-			return d.OtherDisks(have)
+			return d.OtherDisks(st, have)
 		}
 	}
 	return nil

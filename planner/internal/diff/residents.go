@@ -28,7 +28,7 @@ func Residents(given *input.Given, holds input.Holds, hosts *fleet.Hosts) (all [
 		isHeld := holds.Lists(in.Address) || holds.Lists(in.Host) || len(given.Options.Asks) > 0 ||
 			given.IsTenant() && !given.Owns(in.Address)
 		inst.Decidable = !isHeld && in.Phase == state.Active && !d.Migrating && !d.Held && d.Cluster != "" &&
-			d.Power != observed.PowerIncoming && len(d.OtherDisks(in)) == 0 &&
+			d.Power != observed.PowerIncoming && len(d.OtherDisks(given.State, in)) == 0 &&
 			!guard.RefuseOtherGuest(unused, inst) && !guard.RefuseFormerDisk(given, unused, inst)
 	}
 	return all

@@ -66,12 +66,12 @@ func autostartNews(st state.State, obs *observed.Fleet) (all []state.Refresh) {
 	return all
 }
 
-// hidesVolume reports whether an adopted guest's definition has another file in place of a volume. If the record
-// followed it, the guest would get the volume a second time.
-func hidesVolume(h *observed.Host, in *state.Instance) bool {
+// hasOtherDisks reports whether an adopted guest's definition has an edit that the record must not follow, such as
+// another file in place of a volume.
+func hasOtherDisks(st state.State, h *observed.Host, in *state.Instance) bool {
 	at := slices.IndexFunc(h.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID })
 	return at >= 0 &&
-		len(in.OtherDisks(state.DisksInUse{Defined: h.Domains[at].Disks, Backing: h.Domains[at].Backing})) > 0
+		len(st.OtherDisks(in, state.DisksInUse{Defined: h.Domains[at].Disks, Backing: h.Domains[at].Backing})) > 0
 }
 
 func refreshesOn(st state.State, obs *observed.Fleet, host spec.Address) (all []state.Refresh) {
@@ -81,7 +81,7 @@ func refreshesOn(st state.State, obs *observed.Fleet, host spec.Address) (all []
 		if !ok || in.Found == nil || in.Host != host || len(in.Layers) > 0 { // A layer must not become its disk.
 			continue
 		}
-		if seen := h.Inspected[in.UUID]; seen != nil && seen.Error == "" && !hidesVolume(h, in) {
+		if seen := h.Inspected[in.UUID]; seen != nil && seen.Error == "" && !hasOtherDisks(st, h, in) {
 			all = append(all, state.Refresh{
 				Instance: a, UUID: in.UUID, Generation: seen.Generation, Found: seen.Found, Disks: seen.Disks,
 				Machine: seen.Machine, CPU: seen.CPU,

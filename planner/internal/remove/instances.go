@@ -157,6 +157,9 @@ func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *sp
 	if inst.Have.Autostart && inst.Have.Found != nil {
 		details = append(details, "it gets its autostart back")
 	}
+	if slices.ContainsFunc(inst.Have.Disks, func(d state.Disk) bool { return len(given.BasesOf(inst.Have.Hosted(d))) > 0 }) {
+		details = append(details, "it still needs the files of its snapshots, which nothing merges from now on")
+	}
 	if inst.Have.Kept != nil {
 		details = append(details,
 			"copies of its disks from before its last "+inst.Have.Kept.Noun()+" go to the trash for "+

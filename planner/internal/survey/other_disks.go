@@ -22,7 +22,7 @@ func (l *Locator) FreezeOtherDisks(holds input.Holds, unfrozen func() *plan.Plan
 	for i := range l.rows {
 		in := l.rows[i].instance
 		for _, s := range l.rows[i].domains {
-			others := s.domain.OtherDisks(in)
+			others := s.domain.OtherDisks(l.given.State, in)
 			if len(others) == 0 || s.host.Address() != in.Host || l.isExempt(in, others) {
 				continue
 			}
@@ -53,7 +53,6 @@ func (l *Locator) reportOtherDisks(
 		Detail: []string{
 			"An external snapshot does this, or an edit of the domain. The guest is not changed, started, moved or",
 			"backed up until it has its recorded disks again. " + advise.Resolve(in.Address) + ".",
-			"It can also be mended by hand, as follows.",
 		}}
 	if want := l.given.Index.Instances[in.Address]; want != nil {
 		m.Source = want.Source
@@ -62,7 +61,11 @@ func (l *Locator) reportOtherDisks(
 	if s.host.Spec != nil && !l.given.IsTenant() {
 		way.uri = spec.WithoutLogins(s.host.Spec.URI)
 	}
-	m.Detail = append(m.Detail, way.describe(others)...)
+	if l.maySpoilSnapshots(in, s, others) {
+		m.Detail = append(m.Detail, "Writes to that file may spoil snapshots, which `resolve` then names.")
+	} else {
+		m.Detail = slices.Concat(m.Detail, []string{"It can also be mended by hand, as follows."}, way.describe(others))
+	}
 	if !l.given.Options.Unasked {
 		for _, ch := range unfrozen().Changes {
 			if ch.Address == in.Address && ch.Action != plan.ActContinue && !plan.IsDrift(ch.Reason.Code) &&
@@ -79,6 +82,14 @@ func (l *Locator) reportOtherDisks(
 		}
 	}
 	l.draft.WarnUnreached(m)
+}
+
+// maySpoilSnapshots reports whether a disk with bases has made way for a file that doesn't stand on it.
+func (l *Locator) maySpoilSnapshots(in *state.Instance, s hostedDomain, others []state.OtherDisk) bool {
+	return slices.ContainsFunc(in.Disks, func(d state.Disk) bool {
+		return len(l.given.BasesOf(in.Hosted(d))) > 0 && !slices.Contains(s.domain.Backing, d.Path) &&
+			slices.ContainsFunc(others, func(o state.OtherDisk) bool { return o.Recorded == d.Path && o.Used != "" })
+	})
 }
 
 // wayOut words the commands that give a domain its recorded disks back, without losing what the guest has written.

@@ -82,11 +82,31 @@ func objectionsOf(st state.State) func(*state.Trash) error {
 		if in, ok := st.Instances.Get(string(trash.Instance)); ok && in.Why == state.Unresolved {
 			return fmt.Errorf("%w: its guest is frozen; %s", errKept, advise.Resolve(in.Address))
 		}
+		if other := findNamesake(st, trash); other != nil {
+			return fmt.Errorf("%w: its pool is shared now, and %s has the same file for longer", errKept, other.Name())
+		}
 		if has := holder(trash); has != "" {
 			return fmt.Errorf("they are %w again, by %s", disk.ErrInUse, has)
 		}
 		return nil
 	}
+}
+
+// findNamesake returns an entry that isn't due and has a found file of another, or nil. An adopted guest leaves files of
+// one name on several hosts, which are one once their folder is shared.
+func findNamesake(st state.State, trash *state.Trash) *state.Trash {
+	for _, d := range trash.Files() {
+		if !d.Found || !reach.IsShared(st, trash.PoolOf(d)) {
+			continue
+		}
+		for _, other := range st.Trash.All() {
+			if other.Host != trash.Host && other.Purged == nil && !other.Over(st.Time) && trash.Purged == nil &&
+				slices.ContainsFunc(other.Files(), func(o state.Disk) bool { return o.Path == d.Path }) {
+				return other
+			}
+		}
+	}
+	return nil
 }
 
 // checkStillDue judges an entry by the record as it is now. Repairs and applies go on while a batch is deleted.
@@ -180,7 +200,7 @@ func (p *purge) locateFiles(ctx context.Context, trash *state.Trash) error {
 		f.Abandoned, f.IsBase = d.Role == "scratch", trash.Seal != ""
 		if d.Found && !mutant.TrustLocalPool {
 			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillGivenUp(trash, d.Path, now) }
-		} else if trash.HasFoundName() {
+		} else if trash.MayBeOthers() {
 			f.IsSame = func(now hypervisor.FileInfo) bool { return isStillBase(p.st, trash, now) }
 		}
 		var first error

@@ -29,12 +29,12 @@ type Destination struct {
 	domains []hypervisor.Domain
 }
 
-// KnownFiles returns a Destination.Knows for the files that a host has in the trash, or that a migration of another
-// guest is bringing to it.
+// KnownFiles returns a Destination.Knows for the files that a host has in the trash or as bases, or that a migration of
+// another guest is bringing to it.
 func KnownFiles(record func() state.State, host spec.Address, except *state.Operation) func(string) bool {
 	return func(file string) bool {
 		st := record()
-		return st.HasInTrash(host, state.Pool{Path: path.Dir(file)}, file) ||
+		return st.HasInTrash(host, state.Pool{Path: path.Dir(file)}, file) || st.IsBaseOn(host, file) ||
 			slices.ContainsFunc(st.Residents(host), func(a spec.Address) bool {
 				in, ok := st.Instances.Get(string(a))
 				op := st.Busy(a)

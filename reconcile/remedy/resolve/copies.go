@@ -25,15 +25,16 @@ type guestCopy struct {
 	// merges has, by their positions in in.Disks, the files that the guest uses and the record can't take over. Each is
 	// copied into a new disk, together with its backing files.
 	merges map[int]state.Disk
-	layers []string // the overlays of external snapshots that stand on in.Disks
-	extras []string // further disks of the domain
-	domain *domain  // the one that has these disks, if any
+	layers []string           // the overlays of external snapshots that stand on in.Disks
+	extras []string           // further disks of the domain
+	spoils []state.HostedDisk // the files that no longer hold what they did, if it is kept
+	domain *domain            // the one that has these disks, if any
 
 	id, origin, integrity     string
 	finishes, stamped, newest bool // see state.Resolve and wire.Copy
 	filled                    bool // it is complete, or was when its host last answered
 	guessed                   bool // its files may be somebody else's, so they never go to the trash
-	doubted                   bool // a disk may lack a layer of a move onto a replica, or have an outdated one
+	doubted                   bool // a disk may lack a layer, have an outdated one, or stand on a file that has changed
 }
 
 func isConfigDrive(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }
@@ -119,12 +120,10 @@ func (s *survey) collectCopies(ctx context.Context) {
 	for _, f := range s.operationFiles() {
 		s.readFile(ctx, f)
 	}
+	s.noteSpoils(ctx)
 	for _, c := range s.copies {
 		c.integrity = s.integrityOf(c)
 		s.doubtReplica(c)
-		if len(s.basesOf(c)) > 0 {
-			c.origin += ", in the file of a snapshot; keeping it deletes that snapshot and those that stand on it"
-		}
 	}
 	if !slices.ContainsFunc(s.copies, func(c *guestCopy) bool { return c.integrity == wire.CopyComplete }) {
 		s.copies = append(s.copies, &guestCopy{

@@ -232,6 +232,9 @@ func (s *survey) effectsOf(c *guestCopy) (all []string) {
 			add("%s leaves the domain's definition, and stays where it is.", file)
 		}
 	}
+	for _, snapshot := range s.spoiledSnapshots(c) {
+		add("%s is deleted, because the guest's writes spoil it.", snapshot)
+	}
 	all = append(all, s.replicaEffects(c)...)
 	switch {
 	case c.id == wire.NoCopy && (s.op.Brings() || s.in.Abandoned):

@@ -27,10 +27,10 @@ func (s *survey) keep(ctx context.Context, c *guestCopy, by string) (reverts []s
 	if err := s.secureHosts(ctx, c); err != nil {
 		return nil, err
 	}
-	if command.Spoiled, err = s.unsealSpoiled(ctx, c); err != nil {
-		return nil, err
-	}
 	targets, err := s.prepareMerges(ctx, c, command)
+	if err == nil {
+		err = s.unsealSpoiled(ctx, c)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +95,7 @@ func (s *survey) commandFor(c *guestCopy, by string) *state.Resolve {
 	command := &state.Resolve{
 		Generation: s.in.Generation, Operation: s.op.ID, Kept: *c.in, Finishes: c.finishes, Stamped: c.stamped,
 		Litter: s.unkeptFiles(c), Why: "resolved by keeping " + s.nameOf(c), By: by,
+		Spoiled: s.spoiledSnapshots(c), SpoiledTrash: s.spoiledTrash(c),
 	}
 	// A late call may still define a domain with the generation that a migration or a create would have given it.
 	kept := &command.Kept
@@ -113,7 +114,7 @@ func (s *survey) commandFor(c *guestCopy, by string) *state.Resolve {
 		discarded := *other.in
 		discarded.Disks = nil
 		for _, d := range other.in.BackedUpDisks() {
-			if hasFile(command.Litter, other.in.Hosted(d.Disk)) {
+			if f := other.in.Hosted(d.Disk); hasFile(command.Litter, f) && !hasFile(c.spoils, f) {
 				discarded.Disks = append(discarded.Disks, d.Disk)
 			}
 		}

@@ -184,7 +184,7 @@ func (v *fleetView) otherDisksNote(in *state.Instance) string {
 	if !ok || seen.host != in.Host {
 		return ""
 	}
-	others := seen.domain.OtherDisks(in)
+	others := seen.domain.OtherDisks(v.st, in)
 	if len(others) == 0 || v.st.Busy(in.Address) != nil {
 		return ""
 	}

@@ -33,7 +33,10 @@ func Amend(text string, def hypervisor.Definition) (string, error) {
 		return Amend(text, def)
 	}
 	renames := slices.DeleteFunc(slices.Clone(def.Renames), func(r hypervisor.DiskRename) bool {
-		return slices.Contains(was.Paths(), r.To)
+		isFound := func(other hypervisor.DiskRename) bool { // A disk may have had several paths.
+			return other.To == r.To && slices.Contains(was.Paths(), other.From)
+		}
+		return slices.Contains(was.Paths(), r.To) || !isFound(r) && slices.ContainsFunc(def.Renames, isFound)
 	})
 	if text, err = Retarget(text, def.Stamp, nil, renames); err != nil {
 		return "", err

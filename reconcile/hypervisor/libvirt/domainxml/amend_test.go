@@ -148,6 +148,21 @@ func FuzzAmend(f *testing.F) {
 	})
 }
 
+func TestAmendNeedsOnlyOneFormerPathOfADisk(t *testing.T) {
+	const id = "0b0b0b0b-0000-4000-8000-000000000001"
+	for file, isKnown := range map[string]bool{"/p/second": true, "/p/other": false} {
+		got, err := Amend(`<domain><uuid>`+id+`</uuid><memory>1024</memory><vcpu>1</vcpu><devices><disk type="file">`+
+			`<source file="`+file+`"/><target dev="vda"/></disk></devices></domain>`,
+			hypervisor.Definition{
+				UUID: id, VCPUs: 1, MemoryMiB: 1, Disks: []hypervisor.Disk{{Path: "/p/new", Format: "qcow2"}},
+				Renames: []hypervisor.DiskRename{{From: "/p/first", To: "/p/new"}, {From: "/p/second", To: "/p/new"}},
+			})
+		if isKnown != (err == nil) || isKnown != strings.Contains(got, "/p/new") {
+			t.Errorf("%s: %v in %s", file, err, got)
+		}
+	}
+}
+
 // A restore gives a raw disk a qcow2 file, however the document has named the disk.
 func TestAmendRestoredDisk(t *testing.T) {
 	const id = "0b0b0b0b-0000-4000-8000-000000000001"
