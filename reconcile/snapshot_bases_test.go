@@ -347,6 +347,25 @@ func TestFailedSnapshotOnAShareIsMergedUnderAppArmor(t *testing.T) {
 	})
 }
 
+// The late definition would name the base, and a start by hand would write to that.
+func TestNoOverlayIsLaidWhileADefinitionMayComeLate(t *testing.T) {
+	tier.Of(t, tier.CI)
+	withChainedGuest(t, false, func(g *chainedGuest) {
+		g.take("a")
+		g.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 10 * time.Minute, Times: 1})
+		g.goBack("a")
+		disks := g.disks()
+		g.take("b")
+		if time.Sleep(time.Hour); !slices.Equal(g.disks(), disks) {
+			t.Errorf("it has gone on in %q", g.disks())
+		}
+		g.apply()
+		if g.take("c"); slices.Equal(g.disks(), disks) {
+			t.Error("an hour later, its snapshot is still a copy")
+		}
+	})
+}
+
 func TestChainsEndAtTheirLimit(t *testing.T) {
 	tier.Of(t, tier.CI)
 	withChainedGuest(t, false, func(g *chainedGuest) {

@@ -294,8 +294,18 @@ func (st State) GoesBackTo(op *Operation, p SnapshotPart) bool {
 // lateCallLimit is far more than a call that got no answer has been seen to take.
 const lateCallLimit = time.Hour
 
-// StepUnanswered is committed by an Attach whose call may still take effect.
+// StepUnanswered is committed by an operation whose attachment or definition may still take effect.
 const StepUnanswered = "unanswered"
+
+// MayBeDefinedLate reports whether a guest's definition may yet get its present files again. Those must not become bases.
+func (st State) MayBeDefinedLate(in *Instance) bool {
+	for id := range st.endedOn(in.Address) {
+		if op, ok := st.Operations.Get(id); ok && op.hasStep(StepUnanswered) && st.Time.Sub(op.Ended) < lateCallLimit {
+			return true
+		}
+	}
+	return false
+}
 
 // MayBeAttachedLate reports whether a guest may yet get the present file of a volume that it was to have. That file must
 // not become a base.

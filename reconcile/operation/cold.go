@@ -149,7 +149,7 @@ func defineAtDest(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	return h.DefineDomain(ctx, def)
+	return r.sendDefinition(ctx, h, def)
 }
 
 // removeAtDest undoes defineAtDest. It returns errArrived if the destination's definition is or may become the only

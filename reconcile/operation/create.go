@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -206,9 +207,18 @@ func defineDomain(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	err = h.DefineDomain(ctx, def)
+	err = r.sendDefinition(ctx, h, def)
 	if errors.Is(err, hypervisor.ErrExists) {
 		return fmt.Errorf("%w: a domain named %s is there already, with another UUID: %w", ErrForeign, def.Name, err)
+	}
+	return err
+}
+
+// sendDefinition defines a domain. The record notes a call without an answer, which may take effect late.
+func (r *Runner) sendDefinition(ctx context.Context, h hypervisor.Host, def hypervisor.Definition) error {
+	err := h.DefineDomain(ctx, def)
+	if errors.Is(err, hypervisor.ErrUnknown) {
+		return cmp.Or(r.commitOnce(ctx, state.StepUnanswered), err)
 	}
 	return err
 }

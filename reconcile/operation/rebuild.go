@@ -175,7 +175,7 @@ func defineAsBefore(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.DefineDomain(ctx, def) })
+	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return r.sendDefinition(ctx, h, def) })
 }
 
 // isRestartedOnReplacements reports whether the guest is running on the new disks, or was off before.

@@ -42,7 +42,7 @@ func (r *Runner) mayOverlay(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if power == hypervisor.PowerSaved || !r.inst.TakesOverlays() {
+	if power == hypervisor.PowerSaved || !r.inst.TakesOverlays() || r.env.Record.State().MayBeDefinedLate(r.inst) {
 		r.warn(fmt.Sprintf("%s can't go on in overlays now, so its disks are copied in full", r.inst.Address))
 		return false, nil
 	}

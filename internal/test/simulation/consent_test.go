@@ -289,7 +289,9 @@ func (r *recorder) addFirmwareTerms(c *judge.Consent, st state.State, op *state.
 	if hasLostHost || op.Kind == state.Restore || op.Kind == state.Rebuilt {
 		c.Rewinds = parts
 	}
-	if saved := st.FirmwareOf(in.UUID); hasLostHost && (saved == nil || !saved.Variables.IsSaved()) {
+	saved := st.FirmwareOf(in.UUID)
+	isUnsaved := op.Kind.Returns() && !saved.IsFinal() // Its domain was gone before it left, and the plan says so.
+	if (hasLostHost || isUnsaved) && (saved == nil || !saved.Variables.IsSaved()) {
 		c.Resets = []string{partVariables}
 	}
 	if source, _ := r.findSource(op); op.Action == state.Create && op.Kind == "" || source != nil && source.UUID != in.UUID {

@@ -31,6 +31,8 @@ func chooseOverlays(given *input.Given, op *state.Operation) (why string) {
 		return ""
 	case op.Volume != nil && op.Volume.Instance == "" && st.MayBeAttachedLate(op.Volume):
 		return "a host may yet carry out an attachment that it hasn't answered"
+	case st.MayBeDefinedLate(in):
+		return "for an hour, its host may yet carry out a change that it hasn't answered"
 	case in.Lacks(state.CanChangePool) != nil:
 		return in.Lacks(state.CanChangePool).Why
 	case !in.TakesOverlays():
