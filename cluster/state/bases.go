@@ -298,9 +298,9 @@ const lateCallLimit = time.Hour
 const StepUnanswered = "unanswered"
 
 // MayBeDefinedLate reports whether a guest's definition may yet get its present files again. Those must not become bases.
-func (st State) MayBeDefinedLate(in *Instance) bool {
+func (st State) MayBeDefinedLate(in *Instance, now time.Time) bool {
 	for id := range st.endedOn(in.Address) {
-		if op, ok := st.Operations.Get(id); ok && op.hasStep(StepUnanswered) && st.Time.Sub(op.Ended) < lateCallLimit {
+		if op, ok := st.Operations.Get(id); ok && op.hasStep(StepUnanswered) && now.Sub(op.Ended) < lateCallLimit {
 			return true
 		}
 	}
@@ -309,9 +309,9 @@ func (st State) MayBeDefinedLate(in *Instance) bool {
 
 // MayBeAttachedLate reports whether a guest may yet get the present file of a volume that it was to have. That file must
 // not become a base.
-func (st State) MayBeAttachedLate(v *Volume) bool {
+func (st State) MayBeAttachedLate(v *Volume, now time.Time) bool {
 	for _, op := range st.Operations.All() {
-		if op.Action == Attach && op.Volume.Path == v.Path && op.hasStep(StepUnanswered) && st.Time.Sub(op.Ended) < lateCallLimit {
+		if op.Action == Attach && op.Volume.Path == v.Path && op.hasStep(StepUnanswered) && now.Sub(op.Ended) < lateCallLimit {
 			return true
 		}
 	}

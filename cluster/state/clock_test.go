@@ -15,7 +15,7 @@ var notDue = regexp.MustCompile(`^(` + strings.Join([]string{
 	// These only say when something happened.
 	`ClockJump|ConfigBlocks\.Since|Enrolled\..*|History\.At|Plans\..*|Restoration\.AsOf|Trash\.(Purged|Object)\..*`,
 	`Hosts\.(FenceChecks\.Since|Fencing\.Steps\.At)|JoinTokens\.Used|Tokens\.Keys\.Created`,
-	`.*\.(Revoked|Fault\.At|RecordedStop\.At)|StoppedDisks\.At`,
+	`.*\.(Revoked|Fault\.At|RecordedStop\.At)|StoppedDisks\.At|.*\.LastUse`,
 	// These would lock everybody out, if the clock that goes back is wrong.
 	`Tokens\.(Created|Expires)`,
 	// No leader's clock has given these.

@@ -42,7 +42,7 @@ func (r *Runner) mayOverlay(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if power == hypervisor.PowerSaved || !r.inst.TakesOverlays() || r.env.Record.State().MayBeDefinedLate(r.inst) {
+	if st := r.env.Record.State(); power == hypervisor.PowerSaved || !r.inst.TakesOverlays() || st.MayBeDefinedLate(r.inst, st.Time) {
 		r.warn(fmt.Sprintf("%s can't go on in overlays now, so its disks are copied in full", r.inst.Address))
 		return false, nil
 	}

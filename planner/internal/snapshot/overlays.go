@@ -29,9 +29,9 @@ func chooseOverlays(given *input.Given, op *state.Operation) (why string) {
 	switch {
 	case in == nil:
 		return ""
-	case op.Volume != nil && op.Volume.Instance == "" && st.MayBeAttachedLate(op.Volume):
+	case op.Volume != nil && op.Volume.Instance == "" && st.MayBeAttachedLate(op.Volume, given.Now):
 		return "a host may yet carry out an attachment that it hasn't answered"
-	case st.MayBeDefinedLate(in):
+	case st.MayBeDefinedLate(in, given.Now):
 		return "for an hour, its host may yet carry out a change that it hasn't answered"
 	case in.Lacks(state.CanChangePool) != nil:
 		return in.Lacks(state.CanChangePool).Why

@@ -150,10 +150,10 @@ func testBases(t *testing.T, s *suite) {
 	}
 	lone := hypervisor.Owner{UUID: uuid.NewString(), Lone: &hypervisor.Content{Path: s.createLayer(t, s.a, "", layerBytes), Format: "qcow2"}}
 	must(t, s.a.MarkFile(ctx, lone.UUID, lone.Lone.Path, mark))
-	top := s.createLayer(t, s.a, lone.Lone.Path, layerBytes)
-	_, err := s.a.SnapshotDisks(ctx, lone, []hypervisor.DiskCopy{{Path: lone.Lone.Path, To: top, Overlays: true}}, nil)
+	over := hypervisor.Disk{Path: s.createLayer(t, s.a, lone.Lone.Path, layerBytes), Format: "qcow2", Role: hypervisor.DiskRoot}
+	_, err := s.a.SnapshotDisks(ctx, lone, []hypervisor.DiskCopy{{Path: lone.Lone.Path, To: over.Path, Overlays: true}}, nil)
 	must(t, err)
-	wantMark(t, s.a, s.defineDomain(t, hypervisor.Disk{Path: top, Format: "qcow2", Role: hypervisor.DiskRoot}).UUID, top, mark, true)
+	wantMark(t, s.a, s.defineDomain(t, over).UUID, over.Path, mark, true)
 	for _, power := range []func(context.Context, string) error{s.a.StartDomain, s.a.DestroyDomain} {
 		must(t, power(ctx, id))
 		middle := overlay(base)
