@@ -190,7 +190,16 @@ func (c *chainTrial) runOrKill(kills bool, args ...string) {
 		_, more = p.line()
 	}
 	p.wait()
-	c.run("apply", "-auto-approve") // It reports an operation that had to be undone.
+	said := c.run("apply", "-auto-approve") // It reports an operation that had to be undone.
+	for _, h := range c.lab.Hosts {
+		// libvirtd can hang if its client is killed. This is what the manual advises then.
+		if strings.Contains(said.stdout+said.stderr, h.Name+" doesn't answer") {
+			c.t.Logf("libvirtd on %s hangs, and is restarted", h.Name)
+			c.lab.CrashLibvirtd(h.Name)
+			c.lab.StartLibvirtd(h.Name)
+			c.run("apply", "-auto-approve")
+		}
+	}
 	c.apply()
 }
 
