@@ -153,7 +153,7 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	case w.alive[t.RestoredOver] != "":
 		return "novaplan revert -disk " + t.Name() + " " + advise.Quote(w.alive[t.RestoredOver]), ""
 	case t.Seal != "":
-		return "", "it can't come back, and other disks may stand on its file"
+		return "", "only by hand, from a copy of " + describeFiles(t) + ", which other disks may need"
 	case t.IsReplica():
 		return "", "only by hand, from " + describeFiles(t) + ", which may be half merged"
 	case t.ID != t.UUID || t.Was == nil && t.Volume == nil:
