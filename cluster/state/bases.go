@@ -297,7 +297,8 @@ const lateCallLimit = time.Hour
 // StepUnanswered is committed by an operation whose attachment or definition may still take effect.
 const StepUnanswered = "unanswered"
 
-// MayBeDefinedLate reports whether a guest's definition may yet get its present files again. Those must not become bases.
+// MayBeDefinedLate reports whether a host may yet carry out a definition that names a guest's present files. Those must
+// not become bases.
 func (st State) MayBeDefinedLate(in *Instance, now time.Time) bool {
 	for id := range st.endedOn(in.Address) {
 		if op, ok := st.Operations.Get(id); ok && op.hasStep(StepUnanswered) && now.Sub(op.Ended) < lateCallLimit {

@@ -92,15 +92,15 @@ func objectionsOf(st state.State) func(*state.Trash) error {
 	}
 }
 
-// findNamesake returns an entry that isn't due and has a found file of another, or nil. An adopted guest leaves files of
-// one name on several hosts, which are one once their folder is shared.
+// findNamesake returns another entry that still keeps a found file of an expired one, or nil. An adopted guest leaves
+// files of one name on several hosts, and they become one file when their folder gets shared.
 func findNamesake(st state.State, trash *state.Trash) *state.Trash {
 	for _, d := range trash.Files() {
-		if !d.Found || !reach.IsShared(st, trash.PoolOf(d)) {
+		if trash.Purged != nil || !d.Found || !reach.IsShared(st, trash.PoolOf(d)) {
 			continue
 		}
 		for _, other := range st.Trash.All() {
-			if other.Host != trash.Host && other.Purged == nil && !other.Over(st.Time) && trash.Purged == nil &&
+			if other.Host != trash.Host && other.Purged == nil && !other.Over(st.Time) &&
 				slices.ContainsFunc(other.Files(), func(o state.Disk) bool { return o.Path == d.Path }) {
 				return other
 			}
