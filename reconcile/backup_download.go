@@ -11,21 +11,23 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
-func (c *Controller) readBackup(ctx context.Context, d disk.Readout) error {
+// openBackup returns the files of a disk of a backup, the newest first.
+func (c *Controller) openBackup(ctx context.Context, d disk.Readout) ([]transfer.StoredFile, error) {
 	st := c.rec.State()
 	chain, flaw := st.Chain(d.Backup)
 	if flaw != "" {
-		return &state.Refusal{Code: state.Invalid, Message: flaw + "; `novaplan backup list` shows the other backups"}
+		return nil, &state.Refusal{Code: state.Invalid, Message: flaw + "; `novaplan backup list` shows the other backups"}
 	}
 	n := slices.IndexFunc(d.Backup.Disks, func(of state.BackupDisk) bool { return of.Name == d.Disk })
 	if n < 0 {
-		return fmt.Errorf("%s has no disk %q", d.Backup.ID, d.Disk)
+		return nil, fmt.Errorf("%s has no disk %q", d.Backup.ID, d.Disk)
 	}
 	access := backup.Access{Spec: st.Whole(), Unseal: c.unseal, Folders: c.opts.Backups}
 	opened := map[state.BackupStore]backup.Store{} // Each client of a bucket keeps its own connections.
-	files, err := operation.StoredFiles(chain, d.Backup.Disks[n], func(b *state.Backup) (backup.Store, error) {
+	return operation.StoredFiles(chain, d.Backup.Disks[n], func(b *state.Backup) (backup.Store, error) {
 		var failed error
 		for _, where := range b.Places() { // An off-site copy stands in for a place that is lost.
 			var err error
@@ -42,10 +44,6 @@ func (c *Controller) readBackup(ctx context.Context, d disk.Readout) error {
 		}
 		return nil, failed
 	})
-	if err != nil {
-		return err
-	}
-	return c.sendFiles(ctx, d, disk.CopyFormat, files)
 }
 
 // openStore opens a store of backups for reading.

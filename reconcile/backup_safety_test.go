@@ -78,7 +78,7 @@ func TestBackupsInPoolsCountOnlyIfSeen(t *testing.T) {
 	withRules(t, rules, func(f *fleet) {
 		good, broken := f.backUpNow(), f.backUpNow()
 		pool := hypervisor.Pool{Path: broken.Store.Subpool().Path}
-		f.must(f.openHost(1).DeleteVolume(f.t.Context(), pool, backup.FileOf(broken, 0)))
+		f.must(f.openHost(1).DeleteVolume(f.t.Context(), pool, backup.FileOf(broken.PartsOf(0)[0])))
 		f.backUpNow()
 		f.wantKept(good, true)
 	})

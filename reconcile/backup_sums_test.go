@@ -83,7 +83,7 @@ func TestDamagedListCostsAFullCopyOfItsDisk(t *testing.T) {
 		first, _ := f.backUpAs("FF")
 		second, _ := f.backUpAs("ii")
 		file := func(b *state.Backup) string {
-			return filepath.Join(f.opts.Backups.Root, "daily", backup.SumsFile(b.ID, 0))
+			return filepath.Join(f.opts.Backups.Root, "daily", backup.SumsFile(b.PartsOf(0)[0]))
 		}
 		other, err := os.ReadFile(file(first))
 		f.must(err)

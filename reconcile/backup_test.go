@@ -108,7 +108,7 @@ func TestRestoreOfDamagedBackup(t *testing.T) {
 		backedUpTwice(f)
 		before, _ := f.vm(0)
 		all := f.rec.State().BackupsOf(before.UUID)
-		f.must(os.WriteFile(filepath.Join(f.opts.Backups.Root, "daily", backup.DiskFile(all[0].ID, 1)), nil, 0o600))
+		f.must(os.WriteFile(filepath.Join(f.opts.Backups.Root, "daily", backup.FileOf(all[0].PartsOf(1)[0])), nil, 0o600))
 		f.do(restoreLatest)
 		if now, _ := f.vm(0); !slices.Equal(now.Disks, before.Disks) || f.runningTotal() != 1 ||
 			!strings.Contains(f.lastOperation(state.RebuildOrRestore).Error, "damaged") {

@@ -75,6 +75,8 @@ type Controller struct {
 	aborts       aborts
 	late         sync.Map // when each host was last left out of an observation, by its address
 	downloads    sync.Map // the address of each download's temporary copy, by its subject and disk
+	spentCopies  sync.Map // has the addresses of the copies that no download will go on with
+	openBackups  openBackups
 	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 	settling     sync.Map // the IDs of the operations after which settleAutostart has yet to run
 

@@ -91,7 +91,7 @@ func (f *fleet) backUpNow() *state.Backup {
 
 func (f *fleet) breakBackup(b *state.Backup, damage func(disk, manifest string) error) {
 	dir := filepath.Join(f.opts.Backups.Root, "daily")
-	f.must(damage(filepath.Join(dir, backup.DiskFile(b.ID, 0)), filepath.Join(dir, "np-backup-"+b.ID+".json")))
+	f.must(damage(filepath.Join(dir, backup.FileOf(b.PartsOf(0)[0])), filepath.Join(dir, "np-backup-"+b.ID+".json")))
 }
 
 func (f *fleet) wantKept(b *state.Backup, want bool) {
@@ -121,10 +121,10 @@ func (f *fleet) backupFilesInPools() (files []string) {
 		dir := f.poolPrefix(b.Store.Pool.Shared, b.Store.Host) + b.Store.Subpool().Dir() + "/"
 		suffix := map[bool]string{true: ".age"}[b.Store.Key != ""]
 		files = append(files, dir+"np-backup-"+id+".json"+suffix)
-		for n := range b.Disks {
-			files = append(files, dir+backup.FileOf(b, n)+suffix)
-			if b.Disks[n].Sums != "" {
-				files = append(files, dir+backup.SumsFile(id, n)+suffix)
+		for _, p := range backup.DiskFilesOf(b) {
+			files = append(files, dir+backup.FileOf(p.BackupPart)+suffix)
+			if p.Sums != "" {
+				files = append(files, dir+backup.SumsFile(p.BackupPart)+suffix)
 			}
 		}
 	}

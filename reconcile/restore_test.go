@@ -217,7 +217,7 @@ func TestFailedRestoreOfALostGuest(t *testing.T) {
 	withEachGuest(t, func(f *fleet, _, _ []sim.Data) {
 		before := f.only()
 		newest := f.rec.State().BackupsOf(before.UUID)[0]
-		f.must(os.WriteFile(filepath.Join(f.opts.Backups.Root, "daily", backup.DiskFile(newest.ID, 1)), nil, 0o600))
+		f.must(os.WriteFile(filepath.Join(f.opts.Backups.Root, "daily", backup.FileOf(newest.PartsOf(1)[0])), nil, 0o600))
 		f.killHost(1)
 		f.do(restoreLatest)
 		if now := f.only(); now.Host != before.Host || !slices.Equal(now.Disks, before.Disks) ||
@@ -287,7 +287,7 @@ func TestRestoreReadsThePlaceThatWasNamed(t *testing.T) {
 		copyBackups(f, f, "tape")
 		f.writeAll(2)
 		f.do(backUp)
-		file := backup.DiskFile(first.ID, 0)
+		file := backup.FileOf(first.PartsOf(0)[0])
 		garbage := make([]byte, first.Disks[0].StoredBytes)
 		f.must(os.WriteFile(filepath.Join(f.opts.Backups.Root, "daily", file), garbage, 0o600))
 		f.do(scanOf("tape"))
@@ -301,7 +301,7 @@ func TestFolderIsJudgedAgain(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		backedUpTwice(f)
 		b := f.rec.State().BackupsOf(f.only().UUID)[0]
-		for _, name := range []string{backup.DiskFile(b.ID, 0), "np-backup-" + b.ID + ".json"} {
+		for _, name := range []string{backup.FileOf(b.PartsOf(0)[0]), "np-backup-" + b.ID + ".json"} {
 			file := filepath.Join(f.opts.Backups.Root, "daily", name)
 			whole, err := os.ReadFile(file)
 			f.must(err)

@@ -94,7 +94,7 @@ type Backup struct {
 	Tried      time.Time `json:"tried,omitzero"`
 }
 
-// BackupDisk is one disk in a backup: a compressed qcow2 file.
+// BackupDisk is one disk in a backup: a compressed qcow2 file, or several that lie over each other.
 type BackupDisk struct {
 	Name        string `json:"name"`             // see Instance.BackedUpDisks
 	Path        string `json:"path"`             // of the disk that was copied
@@ -115,6 +115,9 @@ type BackupDisk struct {
 	Compared bool `json:"compared,omitempty"`
 	// BasePath is the Path of the full copy that an increment stands on, if the disk has another by now.
 	BasePath string `json:"base_path,omitempty"`
+	// Parts are its files, the oldest first, unless it has only one that is named after the backup. FileBytes and
+	// StoredBytes are then their totals, and Digest and Sums are "". They need levelDefaults.
+	Parts []BackupPart `json:"parts,omitempty"`
 }
 
 // Continues reports whether two entries of a chain are of the same disk at the same size.
@@ -154,6 +157,8 @@ type BackupNews struct {
 	Drop    []string          `json:"drop,omitempty"`
 	// Unreadable has the error by ID.
 	Unreadable map[string]string `json:"unreadable,omitempty"`
+	// Unfinished replaces the entry with its UUID, or removes that if it IsEmpty.
+	Unfinished *UnfinishedBackup `json:"unfinished,omitempty"`
 }
 
 const backupIDTime = "20060102T150405Z"
@@ -173,6 +178,7 @@ func (t *transition) noteBackups(news *BackupNews) {
 	if news == nil {
 		return
 	}
+	t.noteUnfinished(news.Unfinished)
 	for _, b := range news.Put {
 		b.Store.Host = t.currentAddress(b.Store.Host)
 		if b.At.After(t.Time) { // A time in the future would put off the next backup, and displace later ones.

@@ -32,6 +32,15 @@ func (b *Backup) BaseOf(n int, parent *Backup) (base BackupDisk, ok bool) {
 	return parent.Disks[at], true
 }
 
+// SharesMarksWith reports whether a bitmap that began with base, a result of BaseOf for the n-th disk, has all that
+// differs from that. A file takes its bitmaps along when it is moved, and a restored or rebuilt one has none. But the
+// data disks of an adopted guest are named by their order, and may have changed places.
+func (b *Backup) SharesMarksWith(n int, base BackupDisk) bool {
+	d := b.Disks[n]
+	return d.Path == base.Path || d.Volume != "" || !b.Guest.Adopted ||
+		cmp.Or(d.FirstPath, d.Path) == cmp.Or(base.FirstPath, base.Path)
+}
+
 // AddTo notes that the n-th disk of b has only its changes since its BaseOf in parent.
 func (b *Backup) AddTo(n int, parent *Backup) {
 	base, _ := b.BaseOf(n, parent)

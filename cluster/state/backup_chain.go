@@ -125,7 +125,7 @@ func (st State) ChainEnd(chain []*Backup, rules *spec.Backup, now time.Time) Ful
 		return FullChain
 	case len(chain) < shortChain:
 		return ""
-	case len(chain)*(len(chain[0].Disks)+1) >= chainFiles:
+	case countFiles(chain) >= chainFiles:
 		return FullChain
 	}
 	size := measureChain(chain)
@@ -139,6 +139,17 @@ func (st State) ChainEnd(chain []*Backup, rules *spec.Backup, now time.Time) Ful
 		}
 	}
 	return ""
+}
+
+// countFiles returns the number of a chain's manifests and parts.
+func countFiles(chain []*Backup) (files int) {
+	for _, b := range chain {
+		files++
+		for _, d := range b.Disks {
+			files += max(1, len(d.Parts))
+		}
+	}
+	return files
 }
 
 // chainSize has the bytes that a chain stores.

@@ -98,6 +98,7 @@ func (t *transition) clampFutureTimes() {
 	t.Revisions = editAll(t.Revisions, func(r *Revision) { past(&r.At) })
 	t.Snapshots = editAll(t.Snapshots, func(s *DiskSnapshot) { past(&s.At) })
 	t.Backups = editAll(t.Backups, func(b *Backup) { past(&b.At, &b.Checked, &b.Tried) })
+	t.Unfinished = editAll(t.Unfinished, func(u *UnfinishedBackup) { past(&u.At) })
 	t.Replicas = editAll(t.Replicas, func(r *Replica) {
 		past(&r.Since)
 		editCopy(&r.Copy, func(c *ReplicaCopy) { past(&c.At) })

@@ -221,6 +221,7 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 	t.Volumes = rebuildMap(t.Volumes, func(v *Volume) string { rename(&v.Host); return string(v.Address) })
 	t.Images = rebuildMap(t.Images, func(c *CachedImage) string { rename(&c.Host); return c.Key() })
 	t.Backups = rebuildMap(t.Backups, func(b *Backup) string { rename(&b.Store.Host); return b.ID })
+	t.Unfinished = rebuildMap(t.Unfinished, func(u *UnfinishedBackup) string { rename(&u.Store.Host); return u.UUID })
 	for id, trash := range t.Trash.All() {
 		fresh := *trash
 		rename(&fresh.Host)

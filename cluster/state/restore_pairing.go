@@ -209,8 +209,8 @@ func (b *Backup) pair(in *Instance, chosen []DiskChoice) ([]Replacement, error) 
 func DeclaredVolumeSuffix(n int) string { return "-disk" + strconv.Itoa(n) }
 
 func (b *Backup) isDeclaredAs(from BackupDisk, to NamedDisk) bool {
-	return isFurther(from.Name) && to.IsVolume() &&
-		strings.HasSuffix(to.Volume.Address.Label(), DeclaredVolumeSuffix(slices.Index(b.Disks, from)))
+	n := slices.IndexFunc(b.Disks, func(d BackupDisk) bool { return d.Name == from.Name })
+	return isFurther(from.Name) && to.IsVolume() && strings.HasSuffix(to.Volume.Address.Label(), DeclaredVolumeSuffix(n))
 }
 
 // isDeclaredIn reports whether disks have a declared volume for each volume and data disk of the backup.

@@ -155,6 +155,7 @@ func tables() []table {
 		tableOf("replica", func(st *State) *Map[*Replica] { return &st.Replicas }),
 		tableOf("awaited", func(st *State) *Map[uint64] { return &st.Awaited }),
 		tableOf("stopped_disk", func(st *State) *Map[*RecordedStop] { return &st.StoppedDisks }),
+		tableOf("unfinished_backup", func(st *State) *Map[*UnfinishedBackup] { return &st.Unfinished }),
 	}
 }
 

@@ -68,6 +68,8 @@ type State struct {
 	PoolIdentities Map[*PoolIdentity]
 	// Replicas is keyed by the UUID of the instance.
 	Replicas Map[*Replica]
+	// Unfinished is keyed by the UUID of the instance or volume.
+	Unfinished Map[*UnfinishedBackup]
 	// Awaited has the addresses of the instances and volumes that a restore of a lost site has looked for, and that
 	// have not been created since, each with the index of that approval.
 	Awaited Map[uint64]

@@ -28,7 +28,10 @@ SOURCE is a guest, volume.NAME or snapshot.NAME. With -backup, the disk comes fr
 guest or volume. The file is raw if its name ends in .raw or .img, and otherwise qcow2.
 
 A guest keeps running. Its disk is first copied within its pool, which needs room for that, so a slow
-download doesn't slow the guest. That copy is deleted afterwards, also after Ctrl-C.` + namesHelp
+download doesn't slow the guest. That copy is deleted afterwards.
+
+If a large download is interrupted, the same command goes on with it. Its partial file stays for that,
+and the copy of a guest's disk stays in the trash until it is a day old.` + namesHelp
 
 // downloadCommand holds the flags of download.
 type downloadCommand struct {
@@ -74,7 +77,7 @@ func (d *downloadCommand) run(ctx context.Context, source, path string) error {
 	}
 	ctx, stop := cli.WithHangup(ctx)
 	defer stop()
-	file, err := diskfile.Create(path, format)
+	file, err := diskfile.Create(path, format, string(address)+" "+d.disk)
 	if err != nil {
 		return err
 	}
@@ -87,7 +90,10 @@ func (d *downloadCommand) run(ctx context.Context, source, path string) error {
 	}
 	disk, err := d.receive(ctx, address, file)
 	if ctx.Err() != nil {
-		return fmt.Errorf("interrupted: %s was not written", path)
+		err = fmt.Errorf("interrupted: %s was not written", path)
+	}
+	if err != nil && file.Bookmark() != "" {
+		d.c.Notef("%s has what has arrived. The same command goes on with it.", file.Partial())
 	}
 	if err == nil {
 		err = install()
@@ -197,11 +203,16 @@ func (d *downloadCommand) receive(
 	var meter throughput.Meter
 	op := &wire.Operation{ID: "download", Action: "download", Phase: "running", Instance: string(address)}
 	req := wire.DownloadRequest{Address: session.Qualify(string(address)), Disk: d.disk, By: cli.UserAtHost()}
+	req.Bookmark = file.Bookmark()
 	err = session.Download(ctx, req, func(p wire.DiskPiece, data []byte) error {
 		switch {
 		case p.Disk != nil:
-			disk = p.Disk
-			return file.Begin(disk.Bytes)
+			if disk = p.Disk; disk.GoesOn {
+				d.c.Notef("The download goes on after the %s that have arrived before.", phrase.Bytes(file.Written()))
+			}
+			return file.Begin(disk.Bytes, disk.GoesOn)
+		case p.Bookmark != "":
+			return file.Reach(p.Bookmark)
 		case len(data) > 0:
 			return file.Put(data, p.Offset)
 		}

@@ -68,6 +68,8 @@ const (
 	TrustOldLeader = planted == "trust_old_leader"
 	// TrustOneSupply switches and reads only the first device of a level.
 	TrustOneSupply = planted == "trust_one_supply"
+	// TrustUnfinished goes on with an unfinished backup as if the guest had written nothing since.
+	TrustUnfinished = planted == "trust_unfinished"
 	// UndoDeletesUsedDisk undoes an operation by deleting its new disks, although the guest may have written to them.
 	UndoDeletesUsedDisk = planted == "undo_deletes_used_disk"
 )

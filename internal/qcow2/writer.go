@@ -3,8 +3,10 @@ package qcow2
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // The layout of the files that a Writer makes.
@@ -39,6 +41,42 @@ func NewWriter(f File, size int64) (*Writer, error) {
 	w := &Writer{file: f, size: size, l1: make([]uint64, divideUp(size, perTable*cluster))}
 	w.allocate(1 + divideUp(int64(len(w.l1)), perTable)) // the header and the L1 table
 	return w, nil
+}
+
+// Checkpoint is the state of a Writer.
+type Checkpoint struct {
+	L1  []uint64
+	End int64
+}
+
+// Checkpoint returns the present state. It holds only once the file is flushed.
+func (w *Writer) Checkpoint() Checkpoint { return Checkpoint{slices.Clone(w.l1), w.end} }
+
+// Restore makes a new Writer go on with the file of another. It forgets the clusters that were added after c.
+func (w *Writer) Restore(c Checkpoint) error {
+	if len(c.L1) != len(w.l1) || c.End < w.end {
+		return errors.New("the checkpoint is that of another disk")
+	}
+	w.l1, w.end = c.L1, c.End
+	table := make([]byte, cluster)
+	for _, entry := range w.l1 {
+		at := int64(entry & OffsetMask)
+		if at == 0 {
+			continue
+		}
+		if _, err := w.file.ReadAt(table, at); err != nil {
+			return err
+		}
+		for one := range slices.Chunk(table, 8) {
+			if int64(binary.BigEndian.Uint64(one)&OffsetMask) >= w.end {
+				clear(one)
+			}
+		}
+		if _, err := w.file.WriteAt(table, at); err != nil {
+			return err
+		}
+	}
+	return w.file.Truncate(w.end)
 }
 
 func divideUp(a, b int64) int64 { return (a + b - 1) / b }

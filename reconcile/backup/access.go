@@ -18,6 +18,8 @@ type Access struct {
 	Spec    *spec.Spec
 	Unseal  func(spec.Secret) (string, error)
 	Folders Folders // if they are simulated, one of them stands in for each bucket
+	// Retrying, unless it is nil, is told while a bucket keeps failing.
+	Retrying func(message string)
 }
 
 // OpenBucket returns the store with a spec.Bucket.URL.
@@ -35,7 +37,11 @@ func (a Access) OpenBucket(url string) (Store, error) {
 		return nil, fmt.Errorf("the credentials of %s: %w", at.Address, err)
 	}
 	bucket, err := s3.Open(at, access, secret)
-	return bucketStore{bucket, at.TrustChecksums}, err
+	if err != nil {
+		return nil, err
+	}
+	bucket.Retrying = a.Retrying
+	return bucketStore{bucket, at.TrustChecksums}, nil
 }
 
 // IgnoredChecksums is the waste of a bucket whose checksums are to be trusted, but can't be.

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -27,7 +28,7 @@ func saved(t testing.TB, backing uint64) (string, *state.Backup, []byte, error) 
 	dir := t.TempDir()
 	b := &state.Backup{ID: testID, Instance: "instance.db", UUID: "u",
 		Disks: []state.BackupDisk{{Name: "root", Path: "/a<b>&", Bytes: 1 << 30}}}
-	err := saveDisk(t.Context(), folderStore(dir), DiskFile(testID, 0), &b.Disks[0], func(w io.Writer) error {
+	err := saveDisk(t.Context(), folderStore(dir), b, func(w io.Writer) error {
 		_, err := w.Write(file)
 		return err
 	})
@@ -43,7 +44,7 @@ func TestDiskComesBack(t *testing.T) {
 		t.Fatalf("%+v: %v", b, err)
 	}
 	var got []byte
-	err = LoadDisk(t.Context(), folderStore(dir), DiskFile(testID, 0), b.Disks[0], func(r io.Reader) (err error) {
+	err = LoadDisk(t.Context(), folderStore(dir), DiskFilesOf(b)[0], func(r io.Reader) (err error) {
 		got, err = io.ReadAll(r)
 		return err
 	})
@@ -51,7 +52,7 @@ func TestDiskComesBack(t *testing.T) {
 		t.Errorf("%d bytes came back: %v", len(got), err)
 	}
 	full := errors.New("no space")
-	err = LoadDisk(t.Context(), folderStore(dir), DiskFile(testID, 0), b.Disks[0],
+	err = LoadDisk(t.Context(), folderStore(dir), DiskFilesOf(b)[0],
 		func(io.Reader) error { return full })
 	if !errors.Is(err, full) || errors.Is(err, ErrDamaged) {
 		t.Errorf("a reader that fails gives %v", err)
@@ -62,7 +63,7 @@ func TestDiskComesBack(t *testing.T) {
 }
 
 func TestDamageIsFound(t *testing.T) {
-	for _, name := range []string{DiskFile(testID, 0), manifestFile(testID)} {
+	for _, name := range []string{prefix + testID + ".0.qcow2.zst", manifestFile(testID)} {
 		for how, damage := range map[string]func([]byte) []byte{
 			"a bit":    func(b []byte) []byte { b[bytes.IndexByte(b[len(b)/2:], '0')+len(b)/2] ^= 1; return b },
 			"cut":      func(b []byte) []byte { return b[:len(b)-9] },
@@ -112,17 +113,20 @@ func FuzzManifest(f *testing.F) {
 	}
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if m, err := parseManifest(text); err == nil && !filepath.IsLocal(DiskFile(m.Backup.ID, 0)) {
+		if m, err := parseManifest(text); err == nil && slices.ContainsFunc(FilesOf(&m.Backup), func(name string) bool {
+			return !filepath.IsLocal(name)
+		}) {
 			t.Errorf("the ID %q was accepted", m.Backup.ID)
 		}
 	})
 }
 
-// saveDisk is PutDisk, and reads the file back at once.
-func saveDisk(ctx context.Context, s Store, name string, d *state.BackupDisk, read func(io.Writer) error) error {
-	readBack, err := PutDisk(ctx, s, name, d, read)
-	if err != nil {
+// saveDisk is PutDisk for the only disk of a backup, and reads the file back at once.
+func saveDisk(ctx context.Context, s Store, b *state.Backup, read func(io.Writer) error) error {
+	f := DiskFilesOf(b)[0]
+	readBack, err := PutDisk(ctx, s, &f, read)
+	if b.SetParts(0, []state.BackupPart{f.BackupPart}); err != nil {
 		return err
 	}
-	return readBack(ctx)
+	return readBack(ctx, s)
 }

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"regexp"
 	"slices"
 
 	"github.com/novaplan/novaplan/internal/lazy"
 	"github.com/novaplan/novaplan/reconcile/backup/s3"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 type bucketStore struct {
@@ -21,11 +23,26 @@ type bucketStore struct {
 func (s bucketStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	var sent counter
 	err := s.Bucket.Put(ctx, name, func(w io.Writer) error { return write(io.MultiWriter(w, &sent)) })
-	if err != nil || !s.trustsChecksums {
+	if err != nil {
 		return err
 	}
-	files, err := s.Stat(ctx, []string{name}) // The checksum of each part doesn't show that all parts were joined.
-	if stored := files[name].Bytes; err == nil && stored != int64(sent) {
+	return s.checkLength(ctx, name, int64(sent))
+}
+
+func (s bucketStore) Resume(ctx context.Context, name string, length int64, write func(int64, io.Writer) error) error {
+	if err := s.Bucket.Resume(ctx, name, length, hypervisor.Stride(length), write); err != nil {
+		return err
+	}
+	return s.checkLength(ctx, name, length)
+}
+
+// checkLength matters if a file isn't read back. The checksum of each part doesn't show that all parts were joined.
+func (s bucketStore) checkLength(ctx context.Context, name string, sent int64) error {
+	if !s.trustsChecksums {
+		return nil
+	}
+	files, err := s.Stat(ctx, []string{name})
+	if stored := files[name].Bytes; err == nil && stored != sent {
 		return fmt.Errorf("%w: the bucket has %d of the %d bytes of %s", ErrDamaged, stored, sent, name)
 	}
 	return err
@@ -46,6 +63,14 @@ func (s bucketStore) Get(ctx context.Context, name string, w io.Writer) error {
 		return missing(name)
 	}
 	return err
+}
+
+func (s bucketStore) Open(ctx context.Context, name string) (Ranges, error) {
+	f, err := s.Bucket.Find(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Ranges{}, missing(name)
+	}
+	return Ranges{f.Length(), f.Get}, err
 }
 
 func (s bucketStore) List(ctx context.Context) (map[string]int64, error) {

@@ -101,8 +101,8 @@ func TestChecksumsStandInOnlyIfTheyAreVerified(t *testing.T) {
 	} {
 		store, probe := c.service.start(t, c.trusts)
 		waste, err := probe()
-		err = errors.Join(err, Copy(t.Context(), folderStore(dir), store, b),
-			saveDisk(t.Context(), store, DiskFile("other", 0), &state.BackupDisk{Bytes: 1 << 30},
+		err = errors.Join(err, Copier{From: folderStore(dir), To: store}.Copy(t.Context(), b),
+			saveDisk(t.Context(), store, &state.Backup{ID: "other", Disks: []state.BackupDisk{{Bytes: 1 << 30}}},
 				func(w io.Writer) error { _, err := w.Write(file); return err }))
 		if err != nil || c.service.downloadedDisks != c.downloads || waste != c.waste || len(c.service.objects) != 3 {
 			t.Errorf("%s: %d downloads, %d objects, %q, %v", name, c.service.downloadedDisks, len(c.service.objects),
@@ -117,11 +117,11 @@ func TestChecksumsStandInOnlyIfTheyAreVerified(t *testing.T) {
 func TestTrustedBucketGetsNoDamagedCopy(t *testing.T) {
 	dir, b, _, _ := saved(t, 0)
 	store, _ := (&service{dropsLastByte: true}).start(t, true)
-	err := Copy(t.Context(), folderStore(dir), store, b)
-	if !strings.Contains(fmt.Sprint(err), "bytes of "+FileOf(b, 0)) {
+	err := Copier{From: folderStore(dir), To: store}.Copy(t.Context(), b)
+	if !strings.Contains(fmt.Sprint(err), "bytes of "+FileOf(b.PartsOf(0)[0])) {
 		t.Errorf("a short object: %v", err)
 	}
-	path := filepath.Join(dir, FileOf(b, 0))
+	path := filepath.Join(dir, FileOf(b.PartsOf(0)[0]))
 	data, _ := os.ReadFile(path)
 	data[len(data)/2] ^= 1
 	if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -129,7 +129,7 @@ func TestTrustedBucketGetsNoDamagedCopy(t *testing.T) {
 	}
 	s := &service{}
 	store, _ = s.start(t, true)
-	if err := Copy(t.Context(), folderStore(dir), store, b); !errors.Is(err, ErrDamaged) || len(s.objects) > 0 {
+	if err := (Copier{From: folderStore(dir), To: store}).Copy(t.Context(), b); !errors.Is(err, ErrDamaged) || len(s.objects) > 0 {
 		t.Errorf("a decayed original leaves %d objects: %v", len(s.objects), err)
 	}
 }

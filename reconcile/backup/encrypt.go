@@ -76,16 +76,19 @@ func (s encryptedStore) Put(ctx context.Context, name string, write func(io.Writ
 	if err != nil {
 		return err
 	}
-	return s.files.Put(ctx, name+encrypted, func(w io.Writer) error {
-		plain, err := age.Encrypt(w, key.Recipient())
-		if err == nil {
-			err = write(plain)
-		}
-		if err != nil {
-			return err
-		}
-		return plain.Close()
-	})
+	return s.files.Put(ctx, name+encrypted, func(w io.Writer) error { return encrypt(w, key, write) })
+}
+
+// encrypt makes a file of age from the output of write.
+func encrypt(w io.Writer, key *age.X25519Identity, write func(io.Writer) error) error {
+	plain, err := age.Encrypt(w, key.Recipient())
+	if err == nil {
+		err = write(plain)
+	}
+	if err != nil {
+		return err
+	}
+	return plain.Close()
 }
 
 // Get relies on pipe to prefer the store's error, so an outage is never taken for a truncated file.

@@ -46,7 +46,7 @@ func ExplainFull(x *spec.Index, in *state.Instance, b, parent *state.Backup, d s
 // because b may yet fail.
 func StaleMarks(st state.State, b *state.Backup) (ids []string) {
 	add := func(id string) {
-		if id != "" && id != b.Parent {
+		if id != "" && id != b.Parent && id != b.ID {
 			ids = append(ids, id)
 		}
 	}
@@ -56,6 +56,11 @@ func StaleMarks(st state.State, b *state.Backup) (ids []string) {
 	}
 	for _, op := range st.UnstoredBackups(b.UUID) {
 		add(op.Backup.Released.ID)
+	}
+	if u, ok := st.Unfinished.Get(b.UUID); ok {
+		for _, id := range u.Attempts {
+			add(id)
+		}
 	}
 	return ids
 }

@@ -11,8 +11,8 @@ import (
 // FilesOf returns the names of the files that a restore of a backup needs, the manifest first.
 func FilesOf(b *state.Backup) []string {
 	names := []string{manifestFile(b.ID)}
-	for n := range b.Disks {
-		names = append(names, FileOf(b, n))
+	for _, f := range DiskFilesOf(b) {
+		names = append(names, FileOf(f.BackupPart))
 	}
 	return names
 }
@@ -32,8 +32,8 @@ func Lengths(files map[string]File) map[string]int64 {
 func Inspect(
 	ctx context.Context, s Store, files map[string]File, b *state.Backup, soundAt time.Time,
 ) (verified bool, err error) {
-	for n, d := range b.Disks {
-		name := FileOf(b, n)
+	for _, d := range DiskFilesOf(b) {
+		name := FileOf(d.BackupPart)
 		switch f, exists := files[name]; {
 		case !exists:
 			return false, missing(name)

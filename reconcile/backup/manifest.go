@@ -24,10 +24,14 @@ const (
 	plainFormat = 2
 	// movedFormat is that of a backup with a BasePath, in whose chain a release that ignores that finds no full copy.
 	movedFormat = 3
+	// partsFormat is that of a backup with a disk in parts.
+	partsFormat = 4
 	// maxManifest leaves room for the largest UEFI variable store, that of Arm with 64 MiB.
 	maxManifest = 96 << 20
 	// maxEntry limits the JSON of the part that the record keeps.
 	maxEntry = 64 << 10
+	// maxPartsEntry is maxEntry for a backup with parts, of which a disk may have a thousand.
+	maxPartsEntry = 4 << 20
 )
 
 // Manifest describes a backup to a fleet that has never known its instance.
@@ -79,6 +83,9 @@ func WriteManifest(ctx context.Context, s Store, m Manifest) error {
 	if m.Backup.HasMovedDisk() {
 		e.Format = movedFormat
 	}
+	if m.Backup.HasParts() {
+		e.Format = partsFormat
+	}
 	text, err := json.MarshalIndent(e, "", "  ")
 	if err != nil {
 		return err
@@ -119,8 +126,8 @@ func parseManifest(text []byte) (*Manifest, error) {
 	if err := json.Unmarshal(text, &e); err != nil {
 		return nil, err
 	}
-	if e.Format < format || e.Format > movedFormat {
-		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, movedFormat)
+	if e.Format < format || e.Format > partsFormat {
+		return nil, fmt.Errorf("it has format %d, and this novaplan knows %d", e.Format, partsFormat)
 	}
 	var body bytes.Buffer
 	if json.Compact(&body, e.Manifest) != nil || fmt.Sprintf("%x", sha256.Sum256(body.Bytes())) != e.SHA256 {
@@ -133,6 +140,12 @@ func parseManifest(text []byte) (*Manifest, error) {
 	return &m, checkEntry(&m.Backup)
 }
 
+// isInvalid reports whether a part from a store is empty, or could name any other file than one of a backup.
+func isInvalid(p state.BackupPart) bool {
+	id, number, _ := strings.Cut(p.Stem, ".")
+	return !validID().MatchString(id) || number == "" || strings.Trim(number, "0123456789-") != "" || p.FileBytes <= 0
+}
+
 // checkEntry validates an entry from a store before it reaches the record or a file name.
 func checkEntry(b *state.Backup) error {
 	address, err := spec.ParseAddress(string(b.Instance))
@@ -143,10 +156,11 @@ func checkEntry(b *state.Backup) error {
 	case err != nil || address != b.Instance,
 		address.Kind() != "instance" && address.Kind() != "volume" || b.UUID == "":
 		return errors.New("it names no instance")
-	case len(entry) > maxEntry:
+	case len(entry) > maxPartsEntry, len(entry) > maxEntry && !b.HasParts():
 		return errors.New("it is too long")
 	case len(b.Disks) == 0 || slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool {
-		return d.Name == "" || d.Bytes <= 0 || d.FileBytes <= 0 || d.Incremental && b.Parent == ""
+		return d.Name == "" || d.Bytes <= 0 || d.FileBytes <= 0 || d.Incremental && b.Parent == "" ||
+			slices.ContainsFunc(d.Parts, isInvalid)
 	}):
 		return errors.New("its list of disks is invalid")
 	}

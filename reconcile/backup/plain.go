@@ -11,16 +11,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// PlainFile is DiskFile for a file that a host has written: a qcow2 file whose clusters are compressed one by one.
-func PlainFile(id string, n int) string { return fmt.Sprintf("%s%s.%d.qcow2", prefix, id, n) }
-
-// FileOf returns the name of the file of a backup's n-th disk, in either layout.
-func FileOf(b *state.Backup, n int) string {
-	if b.Disks[n].IsPlain() {
-		return PlainFile(b.ID, n)
-	}
-	return DiskFile(b.ID, n)
-}
+// PlainFile returns the name of the file that a host writes for a backup's n-th disk: a qcow2 file whose clusters are
+// compressed one by one.
+func PlainFile(id string, n int) string { return prefix + state.DiskStem(id, n) + plainEnding }
 
 // Checksummer is a Store that can have a file read where it lies.
 type Checksummer interface {
@@ -28,49 +21,71 @@ type Checksummer interface {
 	Checksum(ctx context.Context, name string) (hypervisor.FileSum, error)
 }
 
-// CheckPlain returns ErrDamaged unless a file that was read is that of d, and names no other file.
-func CheckPlain(name string, d state.BackupDisk, read hypervisor.FileSum) error {
+// checkPlain returns ErrDamaged unless a file that was read is f, and names no other file. Only a read from the start
+// has seen the header.
+func checkPlain(f DiskFile, read hypervisor.FileSum, hasHeader bool) error {
 	var head disk.HeaderWriter
 	_, _ = head.Write(read.Header) // It never fails.
+	name := FileOf(f.BackupPart)
 	switch size, err := head.Inspect(); {
-	case read.Bytes != d.FileBytes:
+	case read.Bytes != f.FileBytes:
 		return fmt.Errorf("%w: %s has another length", ErrDamaged, name)
-	case state.PieceDigestPrefix+read.Sum != d.Digest:
+	case state.PieceDigestPrefix+read.Sum != f.Digest:
 		return fmt.Errorf("%w: %s has another checksum", ErrDamaged, name)
-	case err != nil || size != d.Bytes:
-		return fmt.Errorf("%w: %s is no standalone qcow2 file of %d bytes", ErrDamaged, name, d.Bytes)
+	case hasHeader && (err != nil || size != f.Bytes):
+		return fmt.Errorf("%w: %s is no standalone qcow2 file of %d bytes", ErrDamaged, name, f.Bytes)
 	}
 	return nil
 }
 
-// VerifyDisk reads the file of a backup's n-th disk, on its host if possible.
-func VerifyDisk(ctx context.Context, s Store, b *state.Backup, n int) error {
-	name, d := FileOf(b, n), b.Disks[n]
-	if host, ok := s.(Checksummer); ok && d.IsPlain() {
-		switch read, err := host.Checksum(ctx, name); {
+// VerifyDisk reads the file of a part, on its host if possible.
+func VerifyDisk(ctx context.Context, s Store, f DiskFile) error {
+	if host, ok := s.(Checksummer); ok && f.IsPlain() {
+		switch read, err := host.Checksum(ctx, FileOf(f.BackupPart)); {
 		case err == nil:
-			return CheckPlain(name, d, read)
+			return checkPlain(f, read, true)
 		case errors.Is(err, hypervisor.ErrNotFound):
-			return missing(name)
+			return missing(FileOf(f.BackupPart))
 		case !errors.Is(err, errors.ErrUnsupported):
 			return err
 		}
 	}
-	return LoadDisk(ctx, s, name, d, func(r io.Reader) error {
-		_, err := io.Copy(io.Discard, r)
-		return err
-	})
+	return LoadDisk(ctx, s, f, discard)
 }
 
-// loadPlain is LoadDisk for a plain file.
-func loadPlain(ctx context.Context, s Store, name string, d state.BackupDisk, use func(io.Reader) error) error {
+func discard(r io.Reader) error {
+	_, err := io.Copy(io.Discard, r)
+	return err
+}
+
+// LoadPlain is LoadDisk for a plain file, from a cursor on. note, unless it is nil, gets later cursors.
+func LoadPlain(
+	ctx context.Context, s Store, f DiskFile, from hypervisor.Cursor, note func(hypervisor.Cursor) error,
+	use func(io.Reader) error,
+) error {
+	sum, err := from.Summer()
+	if err != nil {
+		return err
+	}
 	return pipe(func(w io.Writer) error {
-		sum := hypervisor.NewSummer()
-		if err := s.Get(ctx, name, io.MultiWriter(sum, &headWriter{w, d.FileBytes})); err != nil {
+		w = io.MultiWriter(&headWriter{w, f.FileBytes - from.Offset}, sum.Noting(note))
+		if err := getFrom(ctx, s, f.BackupPart, from.Offset, w); err != nil {
 			return err
 		}
-		return CheckPlain(name, d, sum.Finish())
+		return checkPlain(f, sum.Finish(), from.Offset == 0)
 	}, use)
+}
+
+// getFrom copies the file of a part to w, from an offset on.
+func getFrom(ctx context.Context, s Store, p state.BackupPart, offset int64, w io.Writer) error {
+	if offset == 0 {
+		return s.Get(ctx, FileOf(p), w)
+	}
+	f, err := openPart(ctx, s, p)
+	if err != nil {
+		return err
+	}
+	return f.Get(ctx, offset, f.Bytes-offset, w)
 }
 
 // headWriter passes on the first bytes that are written to it, and drops the others.

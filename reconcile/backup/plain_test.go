@@ -23,14 +23,14 @@ func TestPlainFileNamesNoOther(t *testing.T) {
 			{Bytes: 1 << 20, FileBytes: 1000, Digest: state.PieceDigestPrefix + sum.Finish().Sum},
 		}}
 		for i, content := range [][]byte{file, file[:999], append(file[:1000:1000], 0), append(file[:999:999], 1)} {
-			if err := os.WriteFile(filepath.Join(dir, FileOf(b, 0)), content, 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, FileOf(b.PartsOf(0)[0])), content, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			want := ErrDamaged
 			if i == 0 && name == "nothing" {
 				want = nil
 			}
-			if err := VerifyDisk(t.Context(), folderStore(dir), b, 0); !errors.Is(err, want) {
+			if err := VerifyDisk(t.Context(), folderStore(dir), DiskFilesOf(b)[0]); !errors.Is(err, want) {
 				t.Errorf("content %d, which names %s: %v", i, name, err)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 func TestReadBackFindsAnotherValidFile(t *testing.T) {
 	dir := t.TempDir()
 	put := func(name string) ReadBack {
-		readBack, err := PutDisk(t.Context(), folderStore(dir), name, new(state.BackupDisk), func(w io.Writer) error {
+		readBack, err := PutDisk(t.Context(), folderStore(dir), &DiskFile{BackupPart: state.BackupPart{Stem: name}}, func(w io.Writer) error {
 			_, err := io.WriteString(w, name)
 			return err
 		})
@@ -24,10 +24,10 @@ func TestReadBackFindsAnotherValidFile(t *testing.T) {
 		return readBack
 	}
 	readBack, _ := put("a"), put("b")
-	if err := os.Rename(filepath.Join(dir, "b"), filepath.Join(dir, "a")); err != nil {
+	if err := os.Rename(filepath.Join(dir, prefix+"b"+packedEnding), filepath.Join(dir, prefix+"a"+packedEnding)); err != nil {
 		t.Fatal(err)
 	}
-	if err := readBack(t.Context()); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "another checksum") {
+	if err := readBack(t.Context(), folderStore(dir)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "another checksum") {
 		t.Error(err)
 	}
 }

@@ -1,6 +1,6 @@
 // Package backup reads and writes the files of backups, in a folder of the controller, a pool of a host or a bucket.
 //
-// A backup is one zstd-compressed qcow2 file for each disk, and a [Manifest] that is written last and deleted first.
+// A backup is one or more zstd-compressed qcow2 files for each disk, and a [Manifest] that is written last and deleted first.
 // Files without a manifest are no backup. Begin at [Store]. DESIGN.md shows where backups are planned, made, kept and
 // restored.
 package backup
@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -18,7 +19,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/durable"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -37,6 +37,11 @@ type Store interface {
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
 	// Get copies a file to w. It returns ErrDamaged if there is none.
 	Get(ctx context.Context, name string, w io.Writer) error
+	// Resume is Put for a file whose content is known, and has that length. It keeps what an interrupted call has stored,
+	// where it can, and tells write at which byte to begin.
+	Resume(ctx context.Context, name string, length int64, write func(from int64, w io.Writer) error) error
+	// Open is like Get, for a caller that needs only some ranges of the file.
+	Open(ctx context.Context, name string) (Ranges, error)
 	// List returns the lengths of all files by name, and of those in subfolders as DIR/NAME. It costs as much as the
 	// store holds, so only a scan calls it.
 	List(ctx context.Context) (map[string]int64, error)
@@ -146,10 +151,34 @@ func (s folderStore) Put(ctx context.Context, name string, write func(io.Writer)
 	return err
 }
 
+func (s folderStore) Resume(ctx context.Context, name string, _ int64, write func(int64, io.Writer) error) error {
+	return putAnew(ctx, s, name, write)
+}
+
+// putAnew is Resume for a store that keeps nothing of an interrupted call.
+func putAnew(ctx context.Context, s Store, name string, write func(int64, io.Writer) error) error {
+	if err := s.Delete(ctx, name); err != nil {
+		return err
+	}
+	return s.Put(ctx, name, func(w io.Writer) error { return write(0, w) })
+}
+
 func (s folderStore) Get(ctx context.Context, name string, w io.Writer) error {
+	return s.getRange(ctx, name, 0, math.MaxInt64, w)
+}
+
+func (s folderStore) Open(ctx context.Context, name string) (Ranges, error) {
+	return openByStat(ctx, s, name, func(ctx context.Context, offset, length int64, w io.Writer) error {
+		return s.getRange(ctx, name, offset, length, w)
+	})
+}
+
+func (s folderStore) getRange(ctx context.Context, name string, offset, length int64, w io.Writer) error {
 	var f *os.File
 	err := s.await(ctx, lookupPatience, func() (err error) {
-		f, err = os.Open(filepath.Join(string(s), name))
+		if f, err = os.Open(filepath.Join(string(s), name)); err == nil && offset > 0 {
+			_, err = f.Seek(offset, io.SeekStart)
+		}
 		return err
 	})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -158,7 +187,7 @@ func (s folderStore) Get(ctx context.Context, name string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyBuffer(w, &awaitedFile{ctx: ctx, folder: s, file: f}, make([]byte, 256<<10))
+	_, err = io.CopyBuffer(w, io.LimitReader(&awaitedFile{ctx: ctx, folder: s, file: f}, length), make([]byte, 256<<10))
 	s.cleanUp(ctx, f.Close)
 	return err
 }
@@ -230,72 +259,6 @@ func (s folderStore) Delete(ctx context.Context, name string) error {
 }
 
 func missing(name string) error { return fmt.Errorf("%w: %s is missing", ErrDamaged, name) }
-
-// InPool returns the store of a pool that is active on a host, or of a subfolder of one.
-func InPool(h disk.Host, pool hypervisor.Pool) Store { return poolStore{h, pool} }
-
-type poolStore struct {
-	host disk.Host
-	pool hypervisor.Pool
-}
-
-func (s poolStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	spec := hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 1, Unique: true}
-	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
-		return err
-	}
-	return pipe(write, func(r io.Reader) error {
-		return s.host.UploadVolume(ctx, s.pool, name, r, hypervisor.UntilEOF, nil)
-	})
-}
-
-func (s poolStore) Get(ctx context.Context, name string, w io.Writer) error {
-	err := s.host.DownloadVolume(ctx, s.pool, name, w, nil)
-	if errors.Is(err, hypervisor.ErrNotFound) {
-		return missing(name)
-	}
-	return err
-}
-
-func (s poolStore) List(ctx context.Context) (map[string]int64, error) {
-	volumes, err := s.host.SelectVolumes(ctx, s.pool, func(name string) bool { return strings.HasPrefix(name, prefix) })
-	sizes := map[string]int64{}
-	for _, v := range volumes {
-		if v.Format != hypervisor.SubfolderFormat {
-			sizes[v.Name] = v.FileBytes
-		} else if hypervisor.IsSubfolder(v.Name) {
-			sub := InPool(s.host, hypervisor.Pool{Path: path.Join(s.pool.Path, v.Name), Shared: s.pool.Shared})
-			if err := listSubfolder(ctx, sub, v.Name, sizes); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return sizes, err
-}
-
-func (s poolStore) Stat(ctx context.Context, names []string) (map[string]File, error) {
-	paths := make([]string, len(names))
-	for i, name := range names {
-		paths[i] = path.Join(s.pool.Path, name)
-	}
-	infos, err := s.host.StatFiles(ctx, paths)
-	if err == nil && len(infos) == 0 { // After a reboot, the pool may have to be started to mount its storage.
-		if _, err = s.host.EnsurePool(ctx, s.pool); err == nil {
-			infos, err = s.host.StatFiles(ctx, paths)
-		}
-	}
-	files := make(map[string]File, len(infos))
-	for at, info := range infos {
-		files[path.Base(at)] = File{info.Bytes, time.Unix(0, info.Modified)}
-	}
-	return files, err
-}
-
-func (poolStore) ChecksUploads(context.Context) bool { return false }
-
-func (s poolStore) Delete(ctx context.Context, name string) error {
-	return disk.Delete(ctx, s.host, s.pool, name)
-}
 
 // counter counts the bytes that are written to it.
 type counter int64

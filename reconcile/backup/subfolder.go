@@ -63,6 +63,14 @@ func (s subfolderStore) Get(ctx context.Context, name string, w io.Writer) error
 	return s.Store.Get(ctx, path.Join(s.dir, name), w)
 }
 
+func (s subfolderStore) Resume(ctx context.Context, name string, length int64, write func(int64, io.Writer) error) error {
+	return s.Store.Resume(ctx, path.Join(s.dir, name), length, write)
+}
+
+func (s subfolderStore) Open(ctx context.Context, name string) (Ranges, error) {
+	return s.Store.Open(ctx, path.Join(s.dir, name))
+}
+
 func (s subfolderStore) List(ctx context.Context) (map[string]int64, error) {
 	files, err := s.Store.List(ctx)
 	return BySubfolder(files)[s.dir], err

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// A list has the checksum of each cluster that the qcow2 file of a disk has or zeroes. The lists of a chain together
+// A list has the checksum of each cluster that the qcow2 file of a part has or zeroes. The lists of a chain together
 // describe the whole disk, so that the next backup can find its changes without a bitmap. No restore needs them.
 //
 // A list begins with sumsMagic, and goes on with runs of clusters in any order. Each is a runHead, and then the
@@ -34,8 +34,8 @@ type runHead struct {
 	Zeros    bool
 }
 
-// SumsFile returns the name of the list of a backup's n-th disk.
-func SumsFile(id string, n int) string { return fmt.Sprintf("%s%s.%d.sums", prefix, id, n) }
+// SumsFile returns the name of the list of a part.
+func SumsFile(p state.BackupPart) string { return prefix + p.Stem + sumsEnding }
 
 // ErrNoRoomForSums means that the controller can't keep checksums in a temporary file. They take 256 MiB for each TiB.
 var ErrNoRoomForSums = errors.New("the controller's folder for temporary files can't hold the checksums")
@@ -69,7 +69,7 @@ func (f *tempFile) Close() {
 	}
 }
 
-// SumList collects the list of a disk while its file is written. The zero value is an empty list.
+// SumList collects the list of a part while its file is written. The zero value is an empty list.
 type SumList struct {
 	head runHead // of the run that is not yet in the spool
 	sums []byte
@@ -105,8 +105,8 @@ func (l *SumList) endRun() {
 	l.head, l.sums = runHead{}, l.sums[:0]
 }
 
-// Put stores the list for the n-th disk of b, and notes its digest there. After ErrNoRoomForSums nothing was stored.
-func (l *SumList) Put(ctx context.Context, s Store, b *state.Backup, n int) error {
+// Put stores the list for a part, and notes its digest there. After ErrNoRoomForSums nothing was stored.
+func (l *SumList) Put(ctx context.Context, s Store, p *state.BackupPart) error {
 	l.endRun()
 	if l.err == nil {
 		l.err = l.spool.Flush()
@@ -118,12 +118,12 @@ func (l *SumList) Put(ctx context.Context, s Store, b *state.Backup, n int) erro
 		return noRoom(l.err)
 	}
 	digest := sha256.New()
-	err := s.Put(ctx, SumsFile(b.ID, n), func(w io.Writer) error {
+	err := s.Put(ctx, SumsFile(*p), func(w io.Writer) error {
 		_, err := io.Copy(io.MultiWriter(w, digest), l.file)
 		return err
 	})
 	if err == nil {
-		b.Disks[n].Sums = fmt.Sprintf("sha256:%x", digest.Sum(nil))
+		p.Sums = fmt.Sprintf("sha256:%x", digest.Sum(nil))
 	}
 	return err
 }
@@ -155,12 +155,12 @@ func NewDiskSums(bytes int64) (*DiskSums, error) {
 	return d, nil
 }
 
-// Apply lays the list of the n-th disk of b over those before it. After an error the checksums are of no use.
-func (d *DiskSums) Apply(ctx context.Context, s Store, b *state.Backup, n int) error {
-	name, digest := SumsFile(b.ID, n), sha256.New()
+// Apply lays the list of a part over those before it. After an error the checksums are of no use.
+func (d *DiskSums) Apply(ctx context.Context, s Store, p state.BackupPart) error {
+	name, digest := SumsFile(p), sha256.New()
 	err := pipe(func(w io.Writer) error { return s.Get(ctx, name, io.MultiWriter(digest, w)) },
 		func(r io.Reader) error { return d.applyRuns(name, bufio.NewReader(r)) })
-	if err == nil && fmt.Sprintf("sha256:%x", digest.Sum(nil)) != b.Disks[n].Sums {
+	if err == nil && fmt.Sprintf("sha256:%x", digest.Sum(nil)) != p.Sums {
 		return fmt.Errorf("%w: %s has another checksum", ErrDamaged, name)
 	}
 	return err

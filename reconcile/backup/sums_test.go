@@ -21,7 +21,10 @@ func putSums(t *testing.T, sums []hypervisor.ClusterSum) (folderStore, *state.Ba
 		list.Add(int64(n), sum)
 	}
 	store, b := folderStore(t.TempDir()), &state.Backup{ID: testID, Disks: make([]state.BackupDisk, 1)}
-	return store, b, list.Put(t.Context(), store, b, 0)
+	parts := b.PartsOf(0)
+	err := list.Put(t.Context(), store, &parts[0])
+	b.SetParts(0, parts)
+	return store, b, err
 }
 
 // readSums returns the checksums of a disk with that many clusters.
@@ -32,7 +35,7 @@ func readSums(t *testing.T, s Store, b *state.Backup, clusters int) ([]byte, err
 	}
 	defer sums.Close()
 	all := make([]byte, clusters*sumBytes)
-	if err = sums.Apply(t.Context(), s, b, 0); err == nil {
+	if err = sums.Apply(t.Context(), s, b.PartsOf(0)[0]); err == nil {
 		_, err = sums.ReadAt(all, 0)
 	}
 	return all, err
@@ -61,7 +64,7 @@ func TestLongRunsOfSumsComeBack(t *testing.T) {
 
 func TestAnyDamageOfAListIsFound(t *testing.T) {
 	store, b, err := putSums(t, []hypervisor.ClusterSum{{1}, {}, {2}})
-	path := filepath.Join(string(store), SumsFile(b.ID, 0))
+	path := filepath.Join(string(store), SumsFile(b.PartsOf(0)[0]))
 	good, readErr := os.ReadFile(path)
 	if err = errors.Join(err, readErr); err != nil {
 		t.Fatal(err)

@@ -2,10 +2,15 @@ package disk
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
+
+// ErrNoRanges means that a backup can only be downloaded whole.
+var ErrNoRanges = errors.New("the backup can't be read in ranges")
 
 // Readout asks a controller for the data of one disk, for a download. It has either Backup, Snapshot or Take.
 type Readout struct {
@@ -16,8 +21,16 @@ type Readout struct {
 	// Take makes the temporary snapshot of a disk that is in use, under a name. It returns when the operation has ended.
 	Take func(ctx context.Context, name string) error
 
-	// Begin gets the size of the disk, before the first Write.
-	Begin func(bytes int64) error
+	// Bookmark, unless it is "", is one that Reached has got. If it no longer fits, the download begins anew.
+	Bookmark string
+	// Length, unless it is 0, asks only for so many bytes of a backup, from Offset on.
+	Offset, Length int64
+
+	// Begin gets the size of the disk, before the first Write. goesOn says that the data before Bookmark is left out.
+	// at is the instant of a temporary copy that an earlier download has made, or zero.
+	Begin func(bytes int64, goesOn bool, at time.Time) error
+	// Reached gets a bookmark from time to time, once Write has got all data before it.
+	Reached func(bookmark string) error
 	// Write gets the data in no particular order, and must not keep p. What it doesn't get is zeros. Nothing can be
 	// trusted unless the whole download succeeds.
 	Write func(p []byte, offset int64) error

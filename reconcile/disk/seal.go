@@ -86,9 +86,3 @@ func StandsOnBase(v hypervisor.Volume) bool {
 func MayStandOnBase(name string) bool { return generationName().MatchString(name) }
 
 var generationName = lazy.Regexp(`^np-[0-9a-f-]{36}-[a-z]+\d*-g\d`)
-
-// AreOfOneChain reports whether a snapshot or its merge may have taken a disk from one file to another. Its marks then
-// go on, and a host knows whether they are whole.
-func AreOfOneChain(a, b string) bool {
-	return PoolPathOf(a) == PoolPathOf(b) && (IsOverlayName(a) || IsOverlayName(b))
-}

@@ -19,20 +19,58 @@ type DiskStream struct {
 	Room int64
 	// Scanned is told how far the search for the disk's data has come.
 	Scanned func(offset int64)
-	// Save gets the length of the disk's qcow2 file, and a function that writes that. The file can be trusted only once
-	// StreamDisks has succeeded.
-	Save func(length int64, write func(io.Writer) error) error
+	// Splits lets the disk come in several files, each with about a Stride of its data.
+	Splits bool
+	// Resume, unless it is nil, asks only for what the files of earlier calls lack. It needs Splits.
+	Resume *Resumption
+	// Save gets each qcow2 file of the disk, in order, and a function that writes that. Once it has been written, the
+	// file has what the disk had at the instant of the call.
+	Save func(part Part, write func(io.Writer) error) error
 	// Summed, unless it is nil, gets the checksum of each cluster that the file has or zeroes, while that is written.
 	Summed func(cluster int64, sum ClusterSum)
-	// Compare, unless it is nil, is called if Since can't be used, with the bytes of data that the disk has. It returns
-	// what to compare those with, or nil for a full copy.
+	// Compare, unless it is nil, is called if no mark has the changes of some of the disk, with the bytes of data there.
+	// It returns what to compare those with, or nil for a full copy of the whole disk.
 	Compare func(length int64) *Comparison
+}
+
+// Resumption says how far earlier calls have come. Up to the byte Reached, a disk needs only its changes since Mark. If
+// that mark is missing or can't be trusted, DiskCopy.Since isn't used either.
+type Resumption struct {
+	Reached int64
+	Mark    string
+}
+
+// Part describes one file of a DiskStream. The ranges of the files of a call follow each other, from the start of the
+// disk to its end. If a Resumption's mark is used, the first covers at least what that has reached.
+type Part struct {
+	Offset, End int64
+	Length      int64 // of the file
+	IsEmpty     bool  // it has no clusters, so Save needn't write it
+	// Adds says that the files of the call lack what the caller has from earlier ones.
+	Adds bool
+	// Left is about the bytes that the further files of the disk have.
+	Left int64
+}
+
+// The limits of a Stride.
+const (
+	LeastStride   = 64 << 20
+	longestStride = 16 << 30
+	mostStrides   = 1024
+)
+
+// Stride returns how many of the bytes of a copy an interruption may cost.
+func Stride(bytes int64) int64 {
+	return max(LeastStride, min(bytes/10, longestStride), bytes/mostStrides)
 }
 
 // Comparison makes a copy incremental without a mark: its file gets the clusters that differ from an earlier content.
 type Comparison struct {
 	// Sums has the ClusterSum of each cluster of the earlier content, one after the other.
 	Sums io.ReaderAt
+	// Until, unless it is 0, says that the earlier content has only zeros from this byte on. The data there is not
+	// compared, and goes into the file as it is.
+	Until int64
 	// Read gets the data that is read for the comparison. It may hold the reads up, or end them with an error.
 	Read io.Writer
 }

@@ -40,7 +40,11 @@ type Driver interface {
 type Merger interface {
 	// MergeCopies passes the data of a disk to write, in no particular order, each byte at most once, and without long
 	// runs of zeros. copies are qcow2 files that the driver's hosts have written, as in a LoadRequest.
-	MergeCopies(ctx context.Context, bytes int64, copies []StoredCopy, write func(p []byte, offset int64) error) error
+	MergeCopies(ctx context.Context, bytes int64, copies []StoredCopy, marks Bookmarks,
+		write func(p []byte, offset int64) error) error
+	// OpenCopies returns the disk that such files make up. It reads only what it is asked for, and isn't safe for
+	// concurrent use.
+	OpenCopies(bytes int64, copies []OpenCopy) io.ReaderAt
 }
 
 // Host is one hypervisor host.
@@ -219,6 +223,8 @@ type Storage interface {
 	UploadCompared(ctx context.Context, pool Pool, name string, r io.Reader, size int64, progress func(int64)) error
 	// DownloadVolume copies a volume's file, or an instant snapshot, to w over a dedicated connection.
 	DownloadVolume(ctx context.Context, pool Pool, name string, w io.Writer, progress func(int64)) error
+	// DownloadRange is DownloadVolume for so many bytes from an offset on, or as many as there are.
+	DownloadRange(ctx context.Context, pool Pool, name string, offset, length int64, w io.Writer) error
 	// ResizeVolume grows a volume that no running domain uses. An attempt to shrink it returns ErrRefused.
 	ResizeVolume(ctx context.Context, pool Pool, name string, bytes int64) error
 	// DeleteVolume removes the file. It returns ErrNotFound if the file doesn't exist. Only disk.Gate calls it.

@@ -2,8 +2,10 @@ package hypervisor
 
 import (
 	"crypto/sha256"
+	"encoding"
 	"fmt"
 	"hash"
+	"io"
 )
 
 // A file's checksum is made from pieces, because QEMU can hash only what it holds in memory. These sizes are part of
@@ -32,6 +34,28 @@ type Summer struct {
 // NewSummer returns the Summer of an empty file.
 func NewSummer() *Summer { return &Summer{lines: sha256.New(), piece: sha256.New()} }
 
+// Cursor is the state of a Summer between two pieces. The zero value is that of an empty file.
+type Cursor struct {
+	Offset int64  `json:"offset,omitempty"`
+	Lines  []byte `json:"lines,omitempty"`
+}
+
+// Cursor returns the state after the last whole piece.
+func (s *Summer) Cursor() Cursor {
+	lines, _ := s.lines.(encoding.BinaryMarshaler).MarshalBinary() // That of SHA-256 never fails.
+	return Cursor{s.file.Bytes, lines}
+}
+
+// Summer returns one that goes on with the byte at the cursor. Unless that is the first, its FileSum has no Header.
+func (c Cursor) Summer() (*Summer, error) {
+	s := NewSummer()
+	if s.file.Bytes = c.Offset; c.Offset == 0 {
+		return s, nil
+	}
+	s.file.Header = make([]byte, PieceSector)
+	return s, s.lines.(encoding.BinaryUnmarshaler).UnmarshalBinary(c.Lines)
+}
+
 // Write never fails.
 func (s *Summer) Write(p []byte) (int, error) {
 	s.file.Header = append(s.file.Header, p[:min(len(p), PieceSector-len(s.file.Header))]...)
@@ -48,6 +72,22 @@ func (s *Summer) Write(p []byte) (int, error) {
 		}
 	}
 	return len(p), nil
+}
+
+// Noting returns a writer to s that passes the Cursor to note, unless that is nil, whenever a piece has been added.
+func (s *Summer) Noting(note func(Cursor) error) io.Writer { return notingWriter{s, note} }
+
+type notingWriter struct {
+	*Summer
+	note func(Cursor) error
+}
+
+func (w notingWriter) Write(p []byte) (int, error) {
+	before := w.file.Bytes
+	if _, _ = w.Summer.Write(p); w.note == nil || w.file.Bytes == before {
+		return len(p), nil
+	}
+	return len(p), w.note(w.Cursor())
 }
 
 func (s *Summer) endPiece() {

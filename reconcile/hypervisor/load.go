@@ -22,7 +22,39 @@ type LoadRequest struct {
 	Room int64
 	// Used says that the volume isn't blank, because a copy into it has failed.
 	Used bool
+	// Bookmarks lets the call go on with the volume of an earlier one that had the same copies.
+	Bookmarks Bookmarks
+}
+
+// Bookmarks lets the merge of stored copies be interrupted. The zero value begins at the start, and tells nothing.
+type Bookmarks struct {
+	From Bookmark // the data before it is not passed on again
+	// Reached, unless it is nil, is called after about each Stride of the files. All data before the bookmark has been
+	// passed on by then, and a volume has it durably.
+	Stride  int64
+	Reached func(Bookmark) error
+}
+
+// Bookmark is a point in the merge of stored copies.
+type Bookmark struct {
+	Copy int   `json:"copy,omitempty"` // so many are done
+	Runs int64 `json:"runs,omitempty"` // and so many pieces of the next, as the driver counts them
 }
 
 // StoredCopy passes a qcow2 file to use, and fails afterwards if that was damaged. It can be called several times.
+// The reader may be a Skipper.
 type StoredCopy func(ctx context.Context, use func(io.Reader) error) error
+
+// Skipper is the reader of a file of which a merge that goes on needs only the tables.
+type Skipper interface {
+	io.Reader
+	io.ReaderAt
+	// SkipTo makes the first Read begin at an offset, which may be beyond the end.
+	SkipTo(offset int64) error
+}
+
+// OpenCopy is a qcow2 file that is opened only when a byte in its range of the disk is asked for.
+type OpenCopy struct {
+	Offset, End int64
+	Open        func() (io.ReaderAt, error)
+}

@@ -30,7 +30,7 @@ func backupSteps() []Step {
 		stampRequestStep(),
 		thawStep(),
 		{Name: "backup", Does: "Copy all disks from one instant, only the changed blocks where " +
-			"a bitmap is intact. Remove older bitmaps, and release the guest. Compress the copies into the store, " +
+			"a bitmap is intact, and only what an unfinished backup lacks. Remove older bitmaps, and release the guest. Compress the copies into the store, " +
 			"read them back, write the manifest and record the backup.",
 			Is: isBackedUp, Do: untilFenced(backUp), Undo: deleteBackupAttempts},
 		{Name: "clean", Does: "Delete the temporary files.", Do: cleanAfterBackup},
@@ -95,6 +95,9 @@ func attemptBackup(ctx context.Context, r *Runner) error {
 		return err
 	}
 	parent, err := r.findParent(ctx, &b)
+	if err == nil {
+		parent, err = r.reviewUnfinished(ctx, &b, parent)
+	}
 	if err != nil {
 		return err
 	}
@@ -122,11 +125,15 @@ func attemptBackup(ctx context.Context, r *Runner) error {
 	if err := backup.WriteManifest(ctx, store, m); err != nil {
 		return err
 	}
-	return r.tender().Record.CommitBackups(ctx, &state.BackupNews{Put: []state.Backup{b}})
+	news := &state.BackupNews{Put: []state.Backup{b}}
+	if r.unfinished() != nil { // The backup has its files now.
+		news.Unfinished = &state.UnfinishedBackup{UUID: b.UUID}
+	}
+	return r.tender().Record.CommitBackups(ctx, news)
 }
 
-// deleteBackupAttempts removes all traces of attempts that made no backup. A store that fails must not keep the
-// instance busy, so files there may be left.
+// deleteBackupAttempts removes the traces of attempts that made no backup, except what a later one can go on with. A
+// store that fails must not keep the instance busy, so files there may be left.
 func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 	if err := r.retireBackupFiles(ctx); err != nil {
 		return err
@@ -137,9 +144,9 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 			failed = append(failed, r.backupID(token))
 		}
 	}
-	r.dropMarks(ctx, failed)
+	r.dropMarks(ctx, slices.DeleteFunc(slices.Clone(failed), r.unfinished().Needs))
 	for _, id := range slices.DeleteFunc(failed, r.hasTrashedFile) {
-		if err := r.deleteUnfinished(ctx, id); err != nil {
+		if err := r.deleteAttempt(ctx, id); err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
 			continue
 		}
@@ -151,14 +158,14 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 // bucketPatience is how long a guest waits for a bucket to delete an unfinished backup. It may need a restart.
 const bucketPatience = 30 * time.Second
 
-func (r *Runner) deleteUnfinished(ctx context.Context, id string) error {
+func (r *Runner) deleteAttempt(ctx context.Context, id string) error {
 	where := r.journal().StoreOf(id)
 	if where.Bucket != "" && !r.op.IsReleased() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, bucketPatience)
 		defer cancel()
 	}
-	return r.tender().DeleteFiles(ctx, where, id, len(r.journal().Subject().BackedUpDisks()))
+	return r.tender().DeleteFiles(ctx, where, id, r.unrecordedStems(id))
 }
 
 // hasTrashedFile reports whether the trash has a file that a host was compressing for a backup. The host may still be

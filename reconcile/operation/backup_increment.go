@@ -8,7 +8,6 @@ import (
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
@@ -62,7 +61,7 @@ func (r *Runner) noParent(b *state.Backup, why state.FullReason) (*state.Backup,
 func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
 	c := hypervisor.DiskCopy{Path: b.Disks[n].Path, MarkInMemory: b.Running}
 	c.BytesPerSecond = r.backupBandwidth() / int64(len(b.Disks))
-	if base, ok := b.BaseOf(n, parent); ok && (base.Path == c.Path || disk.AreOfOneChain(base.Path, c.Path)) {
+	if base, ok := b.BaseOf(n, parent); ok && b.SharesMarksWith(n, base) {
 		c.Since = hypervisor.MarkPrefix + parent.ID
 	}
 	return c
@@ -76,7 +75,7 @@ func (r *Runner) noteCopied(b, parent *state.Backup, done hypervisor.Copied) {
 		d.Compared = d.Compared && incremental
 		if incremental && !mutant.DropBackupParent {
 			b.AddTo(n, parent)
-		} else if parent != nil {
+		} else if parent != nil && d.WhyFull == "" {
 			d.WhyFull = backup.ExplainFull(r.desired.Index, r.inst, b, parent, *d)
 		}
 		if d.Compared {

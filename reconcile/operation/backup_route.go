@@ -25,7 +25,7 @@ const (
 
 // findBackupRoute checks the room for a backup, and returns its route and the pools to watch while the host copies.
 func (r *Runner) findBackupRoute(ctx context.Context, b, parent *state.Backup) (backupRoute, []hostwork.Room, error) {
-	if !r.staysOnHost() {
+	if !r.staysOnHost() || r.unfinished() != nil {
 		return routeStream, nil, nil
 	}
 	rooms, fits, err := r.roomBesideDisks(ctx, b, parent)

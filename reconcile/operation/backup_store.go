@@ -98,6 +98,23 @@ func (s abortableStore) Get(ctx context.Context, name string, w io.Writer) error
 	return err
 }
 
+func (s abortableStore) Resume(ctx context.Context, name string, length int64, write func(int64, io.Writer) error) error {
+	_, err := timed.UntilAborted(ctx, func(ctx context.Context) (any, error) {
+		return nil, s.Store.Resume(ctx, name, length, write)
+	})
+	return err
+}
+
+func (s abortableStore) Open(ctx context.Context, name string) (backup.Ranges, error) {
+	f, err := s.Store.Open(ctx, name)
+	return backup.Ranges{Bytes: f.Bytes, Get: func(ctx context.Context, offset, length int64, w io.Writer) error {
+		_, err := timed.UntilAborted(ctx, func(ctx context.Context) (any, error) {
+			return nil, f.Get(ctx, offset, length, backup.Pace(ctx, w, s.bandwidth))
+		})
+		return err
+	}}, err
+}
+
 // backupBandwidth returns how many bytes a second the operation may copy from all its disks together, or 0 for no
 // limit. Only backups and scheduled snapshots have one.
 func (r *Runner) backupBandwidth() int64 {
@@ -142,10 +159,14 @@ func (r *Runner) prepareStore(ctx context.Context) error {
 // enterSubfolder chooses and commits the subfolder of a new backup, and opens it. A chain never spans folders, and a
 // new chain in a pool goes into its guest's own. It returns the parent that b keeps, or nil.
 func (r *Runner) enterSubfolder(ctx context.Context, b, parent *state.Backup) (backup.Store, *state.Backup, error) {
-	if b.Store.InPool() && parent != nil && parent.Store.Dir == "" && backup.IsAlwaysFull(r.env.Record.State(), b.UUID) {
+	st := r.env.Record.State()
+	begun, goesOn := st.Unfinished.Get(b.UUID)
+	if !goesOn && b.Store.InPool() && parent != nil && parent.Store.Dir == "" && backup.IsAlwaysFull(st, b.UUID) {
 		parent, _ = r.noParent(b, state.FullPlace)
 	}
-	if parent != nil {
+	if goesOn {
+		b.Store.Dir = begun.Store.Dir
+	} else if parent != nil {
 		b.Store.Dir = parent.Store.Dir
 	} else if b.Store.InPool() {
 		b.Store.Dir = backup.SubfolderFor(b)

@@ -2,8 +2,6 @@ package operation
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -17,34 +15,19 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
-// streamBackup compresses the disks into the store as they arrive, and completes b. It reads the files back once the
+// streamBackup compresses the disks into the store as they arrive, and completes b. It reads the last file back once the
 // host has let the disks go.
 func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
 	_, err := timed.UntilAborted(ctx, func(ctx context.Context) (struct{}, error) {
-		checks := make([]backup.ReadBack, len(b.Disks))
-		save := func(ctx context.Context, n int, length int64, write func(io.Writer) error) (err error) {
-			d := &b.Disks[n]
-			progress := &progressWriter{total: length, progress: r.reporter().TransferProgress("compressing " + d.Name)}
-			checks[n], err = backup.PutDisk(ctx, r.tender().Verifying(store, b), backup.DiskFile(b.ID, n), d,
-				func(w io.Writer) error {
-					return write(io.MultiWriter(backup.Pace(ctx, w, r.backupBandwidth), progress))
-				})
-			if err == nil && d.FileBytes != length {
-				return fmt.Errorf("%d of the %d bytes of %s have arrived", d.FileBytes, length, d.Name)
-			}
-			return err
-		}
-		sums := r.newBackupSums(store, b, parent)
-		defer sums.close()
-		err := r.streamDisks(ctx, b, parent, token, save, sums)
+		ctx, cancel := context.WithCancel(ctx)
+		parts := r.newPartWriter(store, b, parent)
+		defer func() { cancel(); _ = parts.readBack.Wait(); parts.dropEarlier() }()
+		err := r.streamDisks(ctx, b, parent, token, parts)
 		if err == nil {
 			err = r.releaseGuest(ctx, b)
 		}
-		for n := 0; n < len(checks) && err == nil; n++ {
-			err = checks[n](ctx)
-		}
 		if err == nil {
-			err = sums.put(ctx)
+			err = parts.finish(ctx)
 		}
 		return struct{}{}, err
 	})
@@ -63,11 +46,8 @@ func (r *Runner) streamStep(b *state.Backup) string {
 	return journal.StepStreamSnapshots
 }
 
-// streamDisks passes the file of each disk to save, and notes in b how they were copied.
-func (r *Runner) streamDisks(
-	ctx context.Context, b, parent *state.Backup, token string,
-	save func(ctx context.Context, n int, length int64, write func(io.Writer) error) error, sums *backupSums,
-) error {
+// streamDisks passes the files of each disk to parts, and notes in b how they were copied.
+func (r *Runner) streamDisks(ctx context.Context, b, parent *state.Backup, token string, parts *partWriter) error {
 	if err := r.commitStep(ctx, r.streamStep(b)+token); err != nil {
 		return err
 	}
@@ -115,12 +95,12 @@ func (r *Runner) streamDisks(
 	}
 	return r.whileRoomLasts(ctx, h, slices.Collect(maps.Values(rooms)), holdsGuest, func(ctx context.Context) error {
 		for n := range streams {
-			streams[n].Save = func(bytes int64, write func(io.Writer) error) error { return save(ctx, n, bytes, write) }
-			sums.attach(ctx, n, &streams[n])
+			parts.attach(ctx, n, &streams[n])
 		}
 		b.At = time.Now().UTC()
 		done, err := h.StreamDisks(ctx, r.diskOwner(), streams, hypervisor.MarkPrefix+b.ID)
 		if err == nil {
+			done.Incremental = parts.copied()
 			r.noteCopied(b, parent, done)
 		}
 		return err

@@ -52,6 +52,11 @@ func (r *Runner) pruneIfFull(ctx context.Context, failure error) error {
 		return failure
 	}
 	subject, where := r.journal().Subject(), r.backupStore()
+	if u, ok := st.Unfinished.Get(subject.UUID); ok && (where.InPool() || !errors.Is(failure, hypervisor.ErrNoSpace)) {
+		if _, err := r.trimUnfinished(ctx, u, nil); err != nil { // It is what fills the store.
+			return errors.Join(failure, err)
+		}
+	}
 	// An earlier operation may be uploading the guest's backups. It prunes them afterwards.
 	isTended := slices.ContainsFunc(st.Running(), func(op *state.Operation) bool {
 		return op.IsStored() && op.Backup.Released.UUID() == subject.UUID
@@ -164,6 +169,8 @@ func (t tending) MarkPruning(ctx context.Context, id string) error {
 
 func (t tending) CommitStep(ctx context.Context, step string) error { return t.r.commitStep(ctx, step) }
 
+func (t tending) StepsWith(prefixes ...string) []string { return t.r.journal().StepsWith(prefixes...) }
+
 func (t tending) CommitBackups(ctx context.Context, news *state.BackupNews) error {
 	return t.r.commit(ctx, state.Command{
 		Step: &state.Step{Operation: t.r.op.ID, Epoch: t.r.op.Epoch, Step: "backups", Backups: news},
@@ -176,7 +183,11 @@ func (t tending) Open(ctx context.Context, where state.BackupStore, write bool) 
 
 // Access uses the applied spec, so that an operation that is resumed has the present credentials.
 func (t tending) Access() backup.Access {
-	return backup.Access{Spec: t.State().Whole(), Unseal: t.r.env.Unseal, Folders: t.r.env.Backups}
+	reporter := t.r.reporter()
+	return backup.Access{
+		Spec: t.State().Whole(), Unseal: t.r.env.Unseal, Folders: t.r.env.Backups,
+		Retrying: func(message string) { reporter.Report(planner.Progress{Step: "waiting: " + message}) },
+	}
 }
 
 func (t tending) Announce(activity string) error {
@@ -187,8 +198,8 @@ func (t tending) Announce(activity string) error {
 	return nil
 }
 
-func (t tending) Meter(activity string, total int64) io.Writer {
-	return &progressWriter{total: total, progress: t.r.reporter().TransferProgress(activity)}
+func (t tending) Meter(activity string, done, total int64) io.Writer {
+	return &progressWriter{done: done, total: total, progress: t.r.reporter().TransferProgress(activity)}
 }
 
 func (tending) IsInterruption(err error) bool {

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -123,10 +124,15 @@ func (r *Runner) writeDestConfigDrive(ctx context.Context, drive state.Disk) err
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
-	if content == nil { // The block has none any more, but the domain keeps its drive.
-		return r.createEmpty(ctx, at, disk.FileFormat, mib)
+	size := int64(mib) // If the block has none any more, the domain keeps an empty drive.
+	if content != nil {
+		size = content.Size()
 	}
-	if err := r.createEmpty(ctx, at, disk.FileFormat, content.Size()); err != nil {
+	err = r.createEmpty(ctx, at, disk.FileFormat, size)
+	if errors.Is(err, hypervisor.ErrExists) && r.goesOnLoading {
+		err = nil
+	}
+	if err != nil || content == nil {
 		return err
 	}
 	h, err := r.storageHostFor(ctx, at.Host, at.Pool)

@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -51,6 +52,9 @@ func (r *Runner) createDisk(ctx context.Context, at disk.Ref, format string, byt
 		return err
 	}
 	made, err := at.Clone(ctx, h, image, format, bytes)
+	if errors.Is(err, hypervisor.ErrExists) && r.goesOnLoading {
+		made, err = disk.EnsureVolume(ctx, h, at.Pool, disk.Volume{Name: at.Name, Format: format, Bytes: bytes, Backing: image})
+	}
 	r.warnIfExposed(made)
 	return err
 }

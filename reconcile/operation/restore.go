@@ -68,9 +68,6 @@ func (r *Runner) restoredChain() ([]*state.Backup, error) {
 }
 
 func fetchDisks(ctx context.Context, r *Runner) error {
-	if err := retireFiles(ctx, r); err != nil {
-		return err
-	}
 	chain, err := r.restoredChain()
 	if err != nil {
 		return err
@@ -84,7 +81,7 @@ func fetchDisks(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := r.beginAttempt(ctx); err != nil {
+	if err := r.resumeOrRetry(ctx, retireFiles); err != nil {
 		return err
 	}
 	token, disks := r.journal().Attempts()[len(r.journal().Attempts())-1], slices.Clone(before.Disks)

@@ -73,14 +73,18 @@ func fetchDisksToDest(ctx context.Context, r *Runner) error {
 	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
 		return err
 	}
-	if err := deleteDestFiles(ctx, r); err != nil {
-		return err
+	var chain []*state.Backup
+	loaded, err := r.findLoaded(ctx)
+	if err == nil && len(loaded) == 0 {
+		err = deleteDestFiles(ctx, r)
 	}
-	chain, err := r.findRestoredData(ctx)
+	if err == nil {
+		chain, err = r.findRestoredData(ctx)
+	}
+	if err == nil && len(loaded) == 0 {
+		err = r.beginAttempt(ctx)
+	}
 	if err != nil {
-		return err
-	}
-	if err := r.beginAttempt(ctx); err != nil {
 		return err
 	}
 	for i, to := range r.journal().DestDisks() {

@@ -37,14 +37,11 @@ func fetchOwnDisks(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	if err := retireFiles(ctx, r); err != nil {
-		return err
-	}
 	chain, err := r.restoredChain()
 	if err != nil {
 		return err
 	}
-	if err := r.beginAttempt(ctx); err != nil {
+	if err := r.resumeOrRetry(ctx, retireFiles); err != nil {
 		return err
 	}
 	disks := r.journal().RevivedDisks(r.lastAttempt())

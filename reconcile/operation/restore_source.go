@@ -32,7 +32,7 @@ func (r *Runner) restoreDisk(
 		}
 	} else {
 		req.From, err = r.backupSource(ctx, chain, one.From, at)
-		if err == nil {
+		if req.Resumable = true; err == nil {
 			err = r.transfers().Run(ctx, req)
 		}
 	}
@@ -79,7 +79,7 @@ func (r *Runner) copySnapshotPart(
 			return err
 		}
 		req.From = sourceOf(at, v, p.Disk)
-		req.From.ReadOnly = true
+		req.From.ReadOnly, req.DropsMarks = true, true
 		return r.transfers().Run(ctx, req)
 	}
 	req.From = snapshotSource(s, p)
@@ -121,7 +121,7 @@ func (r *Runner) copyTrashedPart(
 	if err != nil {
 		return err
 	}
-	req.From = sourceOf(top, v, p.Disk)
+	req.From, req.DropsMarks = sourceOf(top, v, p.Disk), true
 	if err := r.transfers().Run(ctx, req); err != nil {
 		return err
 	}
@@ -129,20 +129,22 @@ func (r *Runner) copyTrashedPart(
 	return err
 }
 
-// backupFile is the file of the n-th disk of a backup.
+// backupFile is one file of a disk of a backup.
 type backupFile struct {
-	*state.Backup
-	n int
+	backup.DiskFile
+	of *state.Backup
 }
 
-// filesOf returns the files that make up a disk of the first backup of a chain, down to a full copy.
+// filesOf returns the files that make up a disk of the first backup of a chain, the newest first, down to a full copy.
 func filesOf(chain []*state.Backup, d state.BackupDisk) (all []backupFile, err error) {
 	for _, b := range chain {
 		n := slices.IndexFunc(b.Disks, d.Continues)
 		if n < 0 {
 			break
 		}
-		all = append(all, backupFile{b, n})
+		for _, p := range slices.Backward(b.PartsOf(n)) {
+			all = append(all, backupFile{backup.DiskFile{BackupPart: p, Disk: d.Name, Bytes: d.Bytes}, b})
+		}
 		if !b.Disks[n].Incremental {
 			return all, nil
 		}
@@ -156,10 +158,12 @@ func StoredFiles(
 	chain []*state.Backup, of state.BackupDisk, open func(*state.Backup) (backup.Store, error),
 ) (stored []transfer.StoredFile, _ error) {
 	files, err := filesOf(chain, of)
-	for _, f := range files {
-		store, err := open(f.Backup)
-		if err != nil {
-			return nil, err
+	var store backup.Store
+	for i, f := range files {
+		if i == 0 || f.of != files[i-1].of {
+			if store, err = open(f.of); err != nil {
+				return nil, err
+			}
 		}
 		stored = append(stored, f.in(store))
 	}
@@ -168,13 +172,24 @@ func StoredFiles(
 
 // in returns the file as it is read from a store.
 func (f backupFile) in(store backup.Store) transfer.StoredFile {
-	d := f.Disks[f.n]
-	return transfer.StoredFile{
-		Bytes: d.Bytes, FileBytes: d.FileBytes, Compressed: d.IsPlain(),
+	stored := transfer.StoredFile{
+		Bytes: f.Bytes, FileBytes: f.FileBytes, Compressed: f.IsPlain(), Offset: f.Offset, End: f.End,
 		Read: func(ctx context.Context, use func(io.Reader) error) error {
-			return f.blame(backup.LoadDisk(ctx, store, backup.FileOf(f.Backup, f.n), d, use))
+			return f.blame(backup.LoadDisk(ctx, store, f.DiskFile, use))
+		},
+		Open: func(ctx context.Context, cache *disk.BlockCache) (io.ReaderAt, error) {
+			r, err := backup.OpenPart(ctx, store, f.BackupPart, cache)
+			return r, f.blame(err)
 		},
 	}
+	if f.IsPlain() {
+		stored.ReadFrom = func(
+			ctx context.Context, from hypervisor.Cursor, note func(hypervisor.Cursor) error, use func(io.Reader) error,
+		) error {
+			return f.blame(backup.LoadPlain(ctx, store, f.DiskFile, from, note, use))
+		}
+	}
+	return stored
 }
 
 // backupSource returns a disk of the first backup of a chain, which is to be restored into a volume.
@@ -190,7 +205,7 @@ func (r *Runner) backupSource(
 	// A store is opened only once, because each client of a bucket keeps its own connections.
 	stores, opened := make([]backup.Store, len(files)), map[state.BackupStore]backup.Store{}
 	for i, f := range files {
-		where := f.StoreNear(r.op.Backup.Store)
+		where := f.of.StoreNear(r.op.Backup.Store)
 		if opened[where] == nil {
 			opened[where], err = r.openStore(ctx, where, false)
 		}
@@ -202,7 +217,7 @@ func (r *Runner) backupSource(
 	}
 	from.Verify = func(ctx context.Context) error {
 		for i, f := range files {
-			if err := backup.VerifyDisk(ctx, stores[i], f.Backup, f.n); err != nil {
+			if err := backup.VerifyDisk(ctx, stores[i], f.DiskFile); err != nil {
 				return f.blame(err)
 			}
 		}
@@ -214,8 +229,8 @@ func (r *Runner) backupSource(
 // filesOnHost returns the files of backups as a host can open them. If a host keeps them but can't, it returns why.
 func filesOnHost(files []backupFile, near state.BackupStore, into disk.Ref) (all []transfer.File, _ transfer.Detour) {
 	for _, f := range files {
-		where, d := f.StoreNear(near), f.Disks[f.n]
-		at := disk.At(where.Host, where.Subpool(), backup.PlainFile(f.ID, f.n))
+		where := f.of.StoreNear(near)
+		at := disk.At(where.Host, where.Subpool(), backup.FileOf(f.BackupPart))
 		if where.Pool.Shared {
 			at.Host = into.Host
 		}
@@ -224,13 +239,13 @@ func filesOnHost(files []backupFile, near state.BackupStore, into disk.Ref) (all
 			return nil, ""
 		case where.Key != "":
 			return nil, "its backup is encrypted"
-		case !d.IsPlain():
+		case !f.IsPlain():
 			return nil, "its backup is in a format that no host can open"
 		case len(all) > 0 && all[0].At.Sibling(at.Name) != at:
 			return nil, "the files of its backup are in several pools"
 		}
 		all = append(all, transfer.File{At: at, Volume: hypervisor.Volume{
-			Format: disk.CopyFormat, Bytes: d.Bytes, FileBytes: d.FileBytes,
+			Format: disk.CopyFormat, Bytes: f.Bytes, FileBytes: f.FileBytes,
 		}})
 	}
 	return all, ""
@@ -247,7 +262,7 @@ func (e damagedBackup) Unwrap() error { return e.error }
 // blame names the file's backup in an error that says that the file is damaged.
 func (f backupFile) blame(err error) error {
 	if errors.Is(err, backup.ErrDamaged) {
-		return damagedBackup{err, f.Backup}
+		return damagedBackup{err, f.of}
 	}
 	return err
 }

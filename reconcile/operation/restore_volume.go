@@ -32,7 +32,11 @@ func restoreVolumeSteps() []Step {
 }
 
 func fillFromSnapshotOrBackup(ctx context.Context, r *Runner) error {
-	if err := retireFiles(ctx, r); err != nil {
+	loaded, err := r.findLoaded(ctx)
+	if err == nil && len(loaded) == 0 {
+		err = retireFiles(ctx, r)
+	}
+	if err != nil {
 		return err
 	}
 	if r.op.Action == state.RestoreVolume {
@@ -54,7 +58,9 @@ func fillFromSnapshotOrBackup(ctx context.Context, r *Runner) error {
 			at.Name = disk.OverlayName(p.Disk, 0, 0, hostwork.NewToken())
 		}
 	}
-	if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
+	if len(loaded) > 0 {
+		at = loaded[0].Ref
+	} else if err := r.commitStep(ctx, state.StepFilling+at.Name); err != nil {
 		return err
 	}
 	one := state.Replacement{From: from, To: state.NamedDisk{Disk: v.DiskFor(nil)}}

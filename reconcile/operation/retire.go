@@ -52,6 +52,11 @@ func (r *Runner) retire(ctx context.Context, files []journal.File) error {
 			return err
 		}
 	}
+	for _, f := range files {
+		if err := r.transfers().Spend(ctx, f.Ref); err != nil {
+			return err
+		}
+	}
 	jobErr := r.endJobs(ctx, files)
 	if jobErr != nil && !errors.Is(jobErr, hypervisor.ErrCopyEnding) {
 		return jobErr

@@ -27,12 +27,14 @@ type Runner struct {
 	aborted <-chan struct{} // closed to abort the run; may be nil
 	base    hostwork.Access // see access
 
-	desired      *state.Desired
-	cluster      string
-	fleet        string
-	resumed      bool // an earlier run began the operation, so any step may have taken effect
-	shutdownSent bool // the guest was asked to shut down
-	watchesDisks bool // reading the domain fails if it has other disks than recorded
+	desired *state.Desired
+	cluster string
+	fleet   string
+	resumed bool // an earlier run began the operation, so any step may have taken effect
+	// goesOnLoading says that a restore goes on with the files of an earlier try, so any of them may exist.
+	goesOnLoading bool
+	shutdownSent  bool // the guest was asked to shut down
+	watchesDisks  bool // reading the domain fails if it has other disks than recorded
 	// hadDevicesOpen is set if this run has seen the guest run on its defined disks, and its host has answered since.
 	hadDevicesOpen bool
 

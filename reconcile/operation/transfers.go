@@ -16,7 +16,7 @@ func (r *Runner) transfers() *transfer.Env {
 	e := r.access().Transfers()
 	e.Create, e.Commit, e.Steps = r.createLike, r.commitStep, r.journal().StepsWith
 	e.Copier, e.CallerEndsCopiers = r.copierUUID(), r.op.Action == state.Migrate && r.op.Kind == state.Cold
-	e.BytesPerSecond = r.backupBandwidth()
+	e.BytesPerSecond, e.CheckLeader = r.backupBandwidth(), r.base.CheckLeader
 	return e
 }
 

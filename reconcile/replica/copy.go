@@ -431,11 +431,11 @@ func (rd *round) streamsTo(
 		streams = append(streams, hypervisor.DiskStream{
 			DiskCopy: copies[n], Bytes: d.Bytes,
 			Scanned: func(offset int64) { rd.TransferProgress("scanning "+d.Name)(offset, d.Bytes) },
-			Save: func(length int64, write func(io.Writer) error) error {
-				if err := rd.checkRoomForLayer(ctx, partner, n, to, length); err != nil {
+			Save: func(file hypervisor.Part, write func(io.Writer) error) error {
+				if err := rd.checkRoomForLayer(ctx, partner, n, to, file.Length); err != nil {
 					return err
 				}
-				return transfers.Receive(ctx, partner, to, d.Name, length, write)
+				return transfers.Receive(ctx, partner, to, d.Name, file.Length, write)
 			},
 		})
 	}

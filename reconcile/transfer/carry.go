@@ -52,15 +52,18 @@ func (t *transfer) carry(ctx context.Context, files []File, i int, to disk.Ref) 
 
 // rebase returns the filter that gives an overlay the target's name of its backing image, or nil if none is needed.
 func (t *transfer) rebase(f File) func(io.Reader) (io.Reader, error) {
-	if f.BackingPath == "" || f.BackingPath == t.Backing && !t.DropsMarks {
+	rebases, dropsMarks := f.BackingPath != "" && f.BackingPath != t.Backing, t.DropsMarks && f.Format == disk.CopyFormat
+	if !rebases && !dropsMarks {
 		return nil
 	}
-	return func(file io.Reader) (io.Reader, error) {
-		rebased, err := disk.Rebase(file, f.BackingPath, t.Backing)
-		if err != nil || !t.DropsMarks {
-			return rebased, err
+	return func(file io.Reader) (_ io.Reader, err error) {
+		if f.BackingPath != "" {
+			file, err = disk.Rebase(file, f.BackingPath, t.Backing)
 		}
-		return disk.WithoutMarks(rebased)
+		if err != nil || !dropsMarks {
+			return file, err
+		}
+		return disk.WithoutMarks(file)
 	}
 }
 
@@ -172,64 +175,4 @@ func (t *transfer) upload(ctx context.Context, f StoredFile, to disk.Ref) error 
 	return f.Read(ctx, func(content io.Reader) error {
 		return to.Upload(ctx, h, content, f.FileBytes, func(n int64) { progress(n, f.FileBytes) })
 	})
-}
-
-// load writes the data of a backup's files straight into the target.
-func (t *transfer) load(ctx context.Context) error {
-	load := hypervisor.LoadRequest{To: hypervisor.Content{Path: t.To.Path(), Format: t.Format}, Used: t.used}
-	var total, most int64
-	progress := t.Progress("restoring " + t.From.Name)
-	for _, f := range t.From.Stored {
-		before := total
-		load.Copies = append(load.Copies, func(ctx context.Context, use func(io.Reader) error) error {
-			return f.Read(ctx, func(content io.Reader) error {
-				return use(&progressReader{r: content, length: f.FileBytes, report: func(done int64) {
-					if ctx.Err() == nil {
-						progress(before+done, total)
-					}
-				}})
-			})
-		})
-		total += f.FileBytes
-		most += f.FileBytes
-		if f.Compressed {
-			most += f.Bytes
-		}
-	}
-	// The lengths of the files don't tell how far they overlap. If room is scarce, the host measures their data.
-	free, err := t.freeBytes(ctx, t.To)
-	if err != nil {
-		return err
-	}
-	room := free - free/100 // The rest is for the tables of qcow2.
-	// A used target has passed checkRoom, and holds some of the room by now.
-	if min(most, t.diskBytes()) > room && !t.used {
-		load.Room = max(room, 1)
-	}
-	h, err := t.beginWriting(ctx, t.To)
-	if err != nil {
-		return err
-	}
-	err = t.To.Load(ctx, h, load, t.Progress("zeroing the rest of "+t.From.Name))
-	if errors.Is(err, hypervisor.ErrNoSpace) && load.Room > 0 {
-		return fmt.Errorf("%w, and pool %s has %d MiB left", err, t.To.Pool.Path, load.Room/mib)
-	}
-	return err
-}
-
-// progressReader reports every few MiB how much of a file was read.
-type progressReader struct {
-	r                   io.Reader
-	length, done, shown int64
-	report              func(done int64)
-}
-
-func (p *progressReader) Read(b []byte) (int, error) {
-	n, err := p.r.Read(b)
-	p.done += int64(n)
-	if n > 0 && (p.done >= p.shown+4*mib || p.done == p.length) {
-		p.report(p.done)
-		p.shown = p.done
-	}
-	return n, err
 }

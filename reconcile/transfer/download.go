@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -68,28 +69,52 @@ func ReadAsImage(ctx context.Context, h disk.Host, f File, progress disk.Progres
 	return AsImage(h, f, fmt.Sprintf("%s%x", SHA256, sum.Sum(nil))), err
 }
 
-// AsStored returns a volume as a copy that the controller reads. digest may be empty. If the file has another, the
-// reading fails at its end, with ErrChanged.
-func AsStored(h disk.Host, at disk.Ref, digest string) hypervisor.StoredCopy {
-	return func(ctx context.Context, use func(io.Reader) error) error {
-		d := startDownload(ctx, h, at)
+// AsStored returns a volume of that length as a file that the controller reads. digest may be empty. If the file has
+// another, the reading fails at its end, with ErrChanged.
+func AsStored(h disk.Host, at disk.Ref, length int64, digest string) StoredFile {
+	f := StoredFile{FileBytes: length}
+	f.Open = func(ctx context.Context, cache *disk.BlockCache) (io.ReaderAt, error) {
+		return cache.OpenRanges(length, func(offset, n int64, w io.Writer) error {
+			return h.DownloadRange(ctx, at.Pool, at.Name, offset, min(n, length-offset), w)
+		}), nil
+	}
+	f.ReadFrom = func(
+		ctx context.Context, from hypervisor.Cursor, note func(hypervisor.Cursor) error, use func(io.Reader) error,
+	) error {
+		d := startDownloadAt(ctx, h, at, from.Offset)
 		defer d.Close()
 		if digest == "" {
-			return use(d)
+			return use(io.TeeReader(d, &offsetNoter{from.Offset, note}))
 		}
-		whole, pieces := sha256.New(), hypervisor.NewSummer()
+		whole := sha256.New()
+		pieces, err := from.Summer()
 		var sum io.Writer = whole
 		if AlgorithmOf(digest) == Pieces {
-			sum = pieces
+			sum = pieces.Noting(note)
 		}
-		if err := use(io.TeeReader(d, sum)); err != nil {
-			return err
+		if err == nil {
+			err = use(io.TeeReader(d, sum))
 		}
-		if digest != fmt.Sprintf("%s%x", SHA256, whole.Sum(nil)) && digest != string(Pieces)+pieces.Finish().Sum {
+		if err == nil && digest != fmt.Sprintf("%s%x", SHA256, whole.Sum(nil)) && digest != string(Pieces)+pieces.Finish().Sum {
 			return fmt.Errorf("%s: %w than when it was made", at.Name, ErrChanged)
 		}
-		return nil
+		return err
 	}
+	f.Read = func(ctx context.Context, use func(io.Reader) error) error {
+		return f.ReadFrom(ctx, hypervisor.Cursor{}, func(hypervisor.Cursor) error { return nil }, use)
+	}
+	return f
+}
+
+// offsetNoter notes the cursors of a file without a digest.
+type offsetNoter struct {
+	offset int64
+	note   func(hypervisor.Cursor) error
+}
+
+func (n *offsetNoter) Write(p []byte) (int, error) {
+	n.offset += int64(len(p))
+	return len(p), n.note(hypervisor.Cursor{Offset: n.offset / mib * mib})
 }
 
 // download streams the content of a volume. The reader must call Close.
@@ -101,12 +126,20 @@ type download struct {
 }
 
 func startDownload(ctx context.Context, h disk.Host, at disk.Ref) *download {
+	return startDownloadAt(ctx, h, at, 0)
+}
+
+func startDownloadAt(ctx context.Context, h disk.Host, at disk.Ref, offset int64) *download {
 	ctx, cancel := context.WithCancel(ctx)
 	reader, writer := io.Pipe()
 	d := &download{PipeReader: reader, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(d.done)
-		d.err = at.Download(ctx, h, writer, nil)
+		if offset == 0 {
+			d.err = at.Download(ctx, h, writer, nil)
+		} else {
+			d.err = h.DownloadRange(ctx, at.Pool, at.Name, offset, math.MaxInt64, writer)
+		}
 		writer.CloseWithError(d.err)
 	}()
 	return d

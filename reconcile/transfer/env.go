@@ -27,6 +27,9 @@ type Env struct {
 	Commit func(ctx context.Context, step string) error
 	Steps  func(prefixes ...string) []string
 
+	// CheckLeader, unless it is nil, fails if this process may no longer change a host.
+	CheckLeader func() error
+
 	// Progress returns the callback for an activity, such as "copying root.qcow2".
 	Progress func(activity string) disk.Progress
 	Warn     func(message string, logAttrs ...any)

@@ -23,8 +23,10 @@ type Request struct {
 	// Backing is the path of the source's backing image in the target's pool. With it, an exact copy of an overlay stays
 	// an overlay. Without it, the backing files are merged into the copy.
 	Backing string
-	// DropsMarks makes the marks of backups invalid in an exact copy of an overlay.
+	// DropsMarks makes the marks of backups invalid in a copy that keeps the bytes of a qcow2 file.
 	DropsMarks bool
+	// Resumable lets a load commit its progress, and go on from that if it gets the same target again; see IsResumable.
+	Resumable bool
 	// Small is set for a config drive.
 	Small bool
 }
@@ -53,14 +55,6 @@ type Source struct {
 type File struct {
 	At disk.Ref
 	hypervisor.Volume
-}
-
-// StoredFile is a qcow2 file of a backup.
-type StoredFile struct {
-	Bytes      int64 // the size of its disk
-	FileBytes  int64
-	Compressed bool // it has compressed clusters, so its data may be longer than the file
-	Read       hypervisor.StoredCopy
 }
 
 // Volume returns the source that is one volume.

@@ -23,6 +23,12 @@ type transfer struct {
 func (e *Env) Run(ctx context.Context, req Request) error {
 	facts := req.facts()
 	t := &transfer{Env: e, Request: req, route: Choose(facts)}
+	if t.isLoaded() {
+		return nil
+	}
+	if t.lastBookmark().At != (hypervisor.Bookmark{}) {
+		t.route = Route{Carrier: Load}
+	}
 	if facts.Reach == TargetHost {
 		t.From.Files = slices.Clone(t.From.Files)
 		for i := range t.From.Files {
@@ -41,9 +47,16 @@ func (e *Env) Run(ctx context.Context, req Request) error {
 		t.used = true
 		err = t.load(ctx)
 	}
-	if err != nil || size >= t.Bytes {
+	if err == nil && size < t.Bytes {
+		err = t.grow(ctx)
+	}
+	if err != nil || !t.Resumable || t.route.Carrier != Load {
 		return err
 	}
+	return t.Commit(ctx, stepLoaded+t.To.Name+" ")
+}
+
+func (t *transfer) grow(ctx context.Context) error {
 	h, err := t.Pool(ctx, t.To.Host, t.To.Pool)
 	if err != nil {
 		return err
@@ -87,7 +100,11 @@ func (t *transfer) createTarget(ctx context.Context) (int64, error) {
 	if t.Request.Create == nil {
 		return like.Bytes, nil
 	}
-	return like.Bytes, t.Request.Create(ctx, t.To, like)
+	err := t.Request.Create(ctx, t.To, like)
+	if errors.Is(err, hypervisor.ErrExists) && t.Resumable && t.route.Carrier == Load { // It has only what it is to get.
+		err = nil
+	}
+	return like.Bytes, err
 }
 
 // fill takes the legs of the route.

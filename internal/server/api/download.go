@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -37,7 +38,8 @@ func (h *Handler) registerDownloadRoute() {
 		OperationID: "download", Method: http.MethodPost, Path: "/v1/download", Tags: []string{"look"},
 		Summary: "Stream one disk of a guest, a volume, a snapshot or a backup, as it was at one instant",
 		Description: "The answer is lines of JSON, some of which are followed by bytes of the disk. A guest's disk " +
-			"or a volume is first copied in its pool. That copy is deleted when the request ends, however it ends.",
+			"or a volume is first copied in its pool. That copy is deleted when the request ends, unless it has " +
+			"broken off after a bookmark. It then stays until it is a day old.",
 		Responses: map[string]*huma.Response{"200": {Description: "Pieces", Content: map[string]*huma.MediaType{
 			"application/octet-stream": {Schema: h.schemaOf(wire.DiskPiece{})},
 		}}},
@@ -59,7 +61,12 @@ func (h *Handler) download(ctx context.Context, req *in[wire.DownloadRequest]) (
 	if err != nil {
 		return nil, err
 	}
-	h.audit(ctx, state.Note{Kind: "download", Address: d.Of, Message: "download of " + d.Disk + " begun"})
+	d.Bookmark, d.Offset, d.Length = req.Body.Bookmark, req.Body.Offset, req.Body.Length
+	if d.Length == 0 {
+		h.audit(ctx, state.Note{Kind: "download", Address: d.Of, Message: "download of " + d.Disk + " begun"})
+	} else if h.rangeReaders.isNew([3]string{callOf(ctx).actor(req.Body.By), string(d.Of), d.Disk}) {
+		h.audit(ctx, state.Note{Kind: "download", Address: d.Of, Message: "reading of ranges of " + d.Disk + " begun"})
+	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		h.downloads.RLock()
 		defer h.downloads.RUnlock()
@@ -77,15 +84,41 @@ func (h *Handler) download(ctx context.Context, req *in[wire.DownloadRequest]) (
 				return err
 			}
 		}
-		d.Begin = func(bytes int64) error { about.Bytes = bytes; return s.send(wire.DiskPiece{Disk: &about}, nil) }
+		d.Begin = func(bytes int64, goesOn bool, at time.Time) error {
+			about.Bytes, about.GoesOn, about.At = bytes, goesOn, cmp.Or(about.At, at)
+			return s.send(wire.DiskPiece{Disk: &about}, nil)
+		}
+		d.Reached = func(bookmark string) error { return s.send(wire.DiskPiece{Bookmark: bookmark}, nil) }
 		d.Write = func(p []byte, at int64) error { return s.send(wire.DiskPiece{Offset: at, Length: int64(len(p))}, p) }
 		d.Progress = func(done, total int64) { s.report("downloading", done, total) }
 		last := wire.DiskPiece{End: true}
-		if err := port.ReadDisk(ctx, d); err != nil {
+		if err := port.ReadDisk(ctx, d); errors.Is(err, disk.ErrNoRanges) {
+			last = wire.DiskPiece{Error: &wire.Error{Code: wire.CodeConflict, Message: err.Error()}}
+		} else if err != nil {
 			last = wire.DiskPiece{Error: problem.AsError(h.redactError(ctx, cmp.Or(context.Cause(ctx), err)))}
 		}
 		finish(last)
 	}}, nil
+}
+
+// rangeReaders remembers for an hour who has read which disk, so that the history doesn't get a line for each range.
+type rangeReaders struct {
+	mu    sync.Mutex
+	since map[[3]string]time.Time
+}
+
+func (r *rangeReaders) isNew(key [3]string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.since[key]) < time.Hour {
+		return false
+	}
+	maps.DeleteFunc(r.since, func(_ [3]string, at time.Time) bool { return time.Since(at) >= time.Hour })
+	if r.since == nil {
+		r.since = map[[3]string]time.Time{}
+	}
+	r.since[key] = time.Now()
+	return true
 }
 
 // findDisk returns the disk that a request means, if it is the caller's.

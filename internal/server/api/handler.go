@@ -64,8 +64,9 @@ type Handler struct {
 	notes    *noteWriter
 	viewers  presenceTracker
 
-	rollWatch attention.RollWatch
-	downloads sync.RWMutex // read-locked by each download
+	rollWatch    attention.RollWatch
+	downloads    sync.RWMutex // read-locked by each download
+	rangeReaders rangeReaders
 
 	// stackUploads runs two at a time, so that one stack's slow folders make nobody else wait.
 	stackUploads *budget.Queue

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"path"
@@ -50,7 +51,7 @@ func (s *simulation) readBackupFile(st state.State, b *state.Backup, n int) (dat
 			s.harnessf("backup %s is in a pool, and isn't a plain file", b.ID)
 		}
 		for i := 0; i <= hostCount && (i == 0 || err != nil); i++ { // Not every host has the share mounted.
-			data, err = s.readFile(hostName(i), path.Join(b.Store.Subpool().Path, backup.FileOf(b, n)))
+			data, err = s.readFile(hostName(i), path.Join(b.Store.Subpool().Path, backup.FileOf(b.PartsOf(n)[0])))
 		}
 		return data, err
 	}
@@ -60,11 +61,14 @@ func (s *simulation) readBackupFile(st state.State, b *state.Backup, n int) (dat
 		return data, err
 	}
 	store = access.WithKey(backup.Within(store, b.Store.Dir), b.Store.Key)
-	err = backup.LoadDisk(context.Background(), store, backup.FileOf(b, n), b.Disks[n], func(r io.Reader) error {
-		file, err := io.ReadAll(r)
-		data = sim.ParseData(file)
-		return err
-	})
+	for _, p := range b.PartsOf(n) {
+		f := backup.DiskFile{BackupPart: p, Bytes: b.Disks[n].Bytes}
+		err = errors.Join(err, backup.LoadDisk(context.Background(), store, f, func(r io.Reader) error {
+			file, err := io.ReadAll(r)
+			data = sim.ParseData(file).Over(data)
+			return err
+		}))
+	}
 	return data, err
 }
 

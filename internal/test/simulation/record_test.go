@@ -305,7 +305,7 @@ func (r *recorder) readBackup(st state.State, b *state.Backup) *storedBackup {
 		disk := judge.Disk{ID: sourceID(b.UUID, d), Data: judge.Data(data)}
 		if err != nil { // The judge will miss that file.
 			r.sim.log("backup %s can't be read: %v", b.ID, err)
-			disk.Path = backup.FileOf(b, n)
+			disk.Path = backup.FileOf(b.PartsOf(n)[0])
 		}
 		stored.Disks = append(stored.Disks, disk)
 	}

@@ -121,50 +121,81 @@ func (b *Bucket) Describe(ctx context.Context, start string, limit int) (map[str
 
 // Get copies a file to w, and reports false if it is known not to exist. A broken download goes on where it has ended.
 func (b *Bucket) Get(ctx context.Context, name string, w io.Writer) (exists bool, err error) {
-	segments, err := b.find(ctx, name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+	f, err := b.Find(ctx, name)
+	if err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			return false, nil
+		}
+		return true, err
 	}
-	for _, s := range segments {
-		to := &download{w: w}
-		for err == nil && to.done < s.size {
-			if err = b.retry(ctx, "read "+name, func() error { return b.resume(ctx, s, to) }); to.err != nil {
+	return true, f.Get(ctx, 0, f.Length(), w)
+}
+
+// Found is a file whose objects are known.
+type Found struct {
+	bucket   *Bucket
+	name     string
+	segments []segment
+}
+
+// Find returns a file, or fs.ErrNotExist.
+func (b *Bucket) Find(ctx context.Context, name string) (Found, error) {
+	segments, err := b.find(ctx, name)
+	return Found{b, name, segments}, err
+}
+
+// Length returns the bytes of the file.
+func (f Found) Length() (bytes int64) {
+	for _, s := range f.segments {
+		bytes += s.size
+	}
+	return bytes
+}
+
+// Get copies so many bytes from an offset on to w, or as many as there are.
+func (f Found) Get(ctx context.Context, offset, length int64, w io.Writer) (err error) {
+	end := offset + min(length, f.Length())
+	for _, s := range f.segments {
+		to := &download{w: w, at: max(0, offset), end: min(s.size, end)}
+		for err == nil && to.at < to.end {
+			if err = f.bucket.retry(ctx, "read "+f.name, func() error { return f.bucket.read(ctx, s, to) }); to.err != nil {
 				err = to.err
 			}
 		}
+		offset, end = offset-s.size, end-s.size
 	}
-	return true, err
+	return err
 }
 
-// download counts what has arrived of a segment, and keeps the writer's error apart from the connection's.
+// download has the range of a segment that is still to come, and keeps the writer's error apart from the connection's.
 type download struct {
-	w    io.Writer
-	done int64
-	err  error
+	w       io.Writer
+	at, end int64
+	err     error
 }
 
 func (d *download) Write(p []byte) (n int, _ error) {
 	n, d.err = d.w.Write(p)
-	d.done += int64(n)
+	d.at += int64(n)
 	return n, d.err
 }
 
-// resume asks for the rest of a segment. It fails only if nothing arrives.
-func (b *Bucket) resume(ctx context.Context, s segment, to *download) error {
-	from, options := to.done, minio.GetObjectOptions{}
-	if from > 0 {
-		options.Set("Range", fmt.Sprintf("bytes=%d-", from))
+// read asks for the rest of a download. It fails only if nothing arrives.
+func (b *Bucket) read(ctx context.Context, s segment, to *download) error {
+	from, options, isWhole := to.at, minio.GetObjectOptions{}, to.at == 0 && to.end == s.size
+	if !isWhole {
+		options.Set("Range", fmt.Sprintf("bytes=%d-%d", from, to.end-1))
 	}
 	body, info, header, err := b.client.GetObject(ctx, b.name, s.key, options)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
-	if info.Size >= 0 && info.Size != s.size-from ||
-		from > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", from)) {
+	if info.Size >= 0 && info.Size != to.end-from ||
+		!isWhole && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", from)) {
 		return errors.New("the server sends other bytes than were asked for")
 	}
-	if _, err = io.CopyN(to, body, s.size-from); to.done > from || to.err != nil {
+	if _, err = io.CopyN(to, body, to.end-from); to.at > from || to.err != nil {
 		return nil
 	}
 	return err

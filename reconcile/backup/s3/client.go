@@ -36,6 +36,9 @@ type Bucket struct {
 	answers           atomic.Bool          // the last call has succeeded
 	refuses           atomic.Pointer[bool] // see RefusesWrongChecksums
 
+	// Retrying, unless it is nil, is told whenever a call has failed once more, and will be repeated.
+	Retrying func(message string)
+
 	// Tests replace these.
 	partBytes, segmentParts int
 	dial                    func(ctx context.Context, network, address string) (net.Conn, error)
@@ -111,6 +114,10 @@ func (b *Bucket) retry(ctx context.Context, action string, call func() error) er
 		deadline = time.Now().Add(patience)
 	}
 	for failures := 1; err != nil && mayPass(err) && time.Now().Before(deadline); failures++ {
+		if b.Retrying != nil && failures > 1 && ctx.Err() == nil {
+			b.Retrying(fmt.Sprintf("bucket %s keeps failing, and is tried until %s: %.200s", b.url,
+				deadline.UTC().Format("15:04 MST"), err))
+		}
 		if loop.Sleep(ctx, loop.Delay(failures, time.Second/4, 30*time.Second)) != nil {
 			break
 		}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"errors"
 	"io"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -18,9 +20,29 @@ const partsAtOnce = 4
 
 // Put creates a file from the output of write, which it calls once. After an error, Delete removes what is left.
 func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+	return b.put(ctx, &upload{file: name, most: b.segmentParts}, write)
+}
+
+// Resume is Put for a file whose content is known, and has that length. It keeps the segments of an interrupted call,
+// and tells write at which byte to begin. New segments have about stride bytes, if an object can have so many.
+func (b *Bucket) Resume(
+	ctx context.Context, name string, length, stride int64, write func(from int64, w io.Writer) error,
+) error {
+	f, err := b.Find(ctx, name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) || f.Length() >= length {
+		return err
+	}
+	u := &upload{file: name, segment: len(f.segments), most: min(max(2, int(stride/int64(b.partBytes))), b.segmentParts)}
+	if err := b.abortUploads(ctx, b.segmentKey(name, u.segment)); err != nil {
+		return err
+	}
+	return b.put(ctx, u, func(w io.Writer) error { return write(f.Length(), w) })
+}
+
+func (b *Bucket) put(ctx context.Context, u *upload, write func(io.Writer) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	u := &upload{Bucket: b, file: name, fail: fail, spare: make(chan []byte, partsAtOnce+1)}
+	u.Bucket, u.fail, u.spare = b, fail, make(chan []byte, partsAtOnce+1)
 	u.sending.SetLimit(partsAtOnce)
 	err := write(writerFunc(func(p []byte) (int, error) { return u.write(ctx, p) }))
 	if err == nil {
@@ -39,6 +61,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 type upload struct {
 	*Bucket
 	file    string
+	most    int // parts in a segment
 	fail    context.CancelCauseFunc
 	sending errgroup.Group
 	filling []byte // the next part
@@ -58,7 +81,7 @@ func (u *upload) write(ctx context.Context, p []byte) (done int, err error) {
 		case len(u.filling) < u.partBytes:
 			n := min(len(p)-done, u.partBytes-len(u.filling))
 			u.filling, done = append(u.filling, p[done:done+n]...), done+n
-		case len(u.parts)+1 < u.segmentParts:
+		case len(u.parts)+1 < u.most:
 			err = u.sendPart(ctx)
 		default:
 			err = u.finishSegment(ctx)
@@ -80,7 +103,7 @@ func contentMD5(data []byte) string {
 func (u *upload) sendPart(ctx context.Context) error {
 	key := u.segmentKey(u.file, u.segment)
 	if u.id == "" {
-		u.parts = make([]minio.CompletePart, 0, u.segmentParts) // It never moves while parts are under way.
+		u.parts = make([]minio.CompletePart, 0, u.most) // It never moves while parts are under way.
 		if err := u.retry(ctx, "write "+u.file, func() (err error) {
 			u.id, err = u.client.NewMultipartUpload(ctx, u.name, key, minio.PutObjectOptions{})
 			u.doubled = u.doubled || err != nil

@@ -99,23 +99,22 @@ func (t *Tender) copyBackup(ctx context.Context, b *state.Backup) error {
 	if err != nil {
 		return err
 	}
-	sending := tappedStore{from, b, func(ctx context.Context, d state.BackupDisk, w io.Writer) io.Writer {
-		meter := t.Supervisor.Meter("sending "+d.Name+" of "+b.ID+" to the bucket", d.StoredBytes)
+	sending := tappedStore{from, b, func(ctx context.Context, d state.BackupDisk, done int64, w io.Writer) io.Writer {
+		meter := t.Supervisor.Meter("sending "+d.Name+" of "+b.ID+" to the bucket", done, d.StoredBytes)
 		return io.MultiWriter(backup.Pace(ctx, w, t.Stores.Bandwidth), meter)
 	}}
-	if err = backup.Copy(ctx, sending, t.Verifying(to, b), b); err == nil {
+	copier := backup.Copier{From: sending, To: t.Verifying(to, b), Commit: t.Record.CommitStep, Steps: t.Record.StepsWith}
+	if err = copier.Copy(ctx, b); err == nil {
 		return t.replaceCopy(ctx, b.ID, where, where)
 	}
-	if ctx.Err() != nil { // The next call goes on with the files that have arrived.
+	if ctx.Err() != nil || !errors.Is(err, backup.ErrDamaged) { // The next call goes on with what has arrived.
 		return err
 	}
-	if err := t.DeleteFiles(ctx, where, b.ID, len(b.Disks)); err != nil {
+	if err := t.DeleteFiles(ctx, where, b.ID, b.Stems()); err != nil {
 		t.Log.Warn("files of an unfinished copy may be left until the next backup", "backup", b.ID, "error", err)
 	}
-	if errors.Is(err, backup.ErrDamaged) { // If the original is at fault, the next backup must begin a new chain.
-		err = errors.Join(err, t.NoteDamage(ctx, b.ID, backup.Verify(ctx, t.Verifying(from, b), b)))
-	}
-	return err
+	// If the original is at fault, the next backup must begin a new chain.
+	return errors.Join(err, t.NoteDamage(ctx, b.ID, backup.Verify(ctx, t.Verifying(from, b), b)))
 }
 
 // ForgetDamagedCopy forgets the copy of a backup that a restore has found damaged. No scan records it again unread.
@@ -156,7 +155,7 @@ func (t *Tender) deleteCopies(ctx context.Context, b *state.Backup) error {
 		}
 	}
 	if t.LacksCopy(b) { // The bucket may have an unfinished or damaged copy, which is no reason to keep the backup.
-		if err := t.DeleteFiles(ctx, t.copyStoreOf(b), b.ID, len(b.Disks)); err != nil {
+		if err := t.DeleteFiles(ctx, t.copyStoreOf(b), b.ID, b.Stems()); err != nil {
 			t.Log.Warn("files of an unfinished copy may be left", "backup", b.ID, "error", err)
 		}
 	}

@@ -100,6 +100,13 @@ func (t *Tender) Discard(ctx context.Context, ids []string) error {
 	if b := st.Dependent(ids); b != nil {
 		return fmt.Errorf("%w: %s depends on %s by now", t.ErrInvalid, b.ID, b.Parent)
 	}
+	for _, id := range ids {
+		if u := st.UnfinishedWithID(id); u != nil {
+			if _, err := t.Trim(ctx, u, nil); err != nil {
+				return err
+			}
+		}
+	}
 	for _, b := range Lookup(st, ids) {
 		if origin := st.OriginOf(b); origin != nil {
 			t.Supervisor.Warn(fmt.Sprintf("the files of %s stay in %s: they belong to %s", b.ID, b.Store, origin))
@@ -128,13 +135,13 @@ func Lookup(st state.State, ids []string) (all []*state.Backup) {
 	return all
 }
 
-// DeleteFiles removes from one store the files of a backup with that many disks. The backup may be incomplete.
-func (t *Tender) DeleteFiles(ctx context.Context, where state.BackupStore, id string, disks int) error {
+// DeleteFiles removes from one store the manifest of a backup, and the files with these stems. Any may be missing.
+func (t *Tender) DeleteFiles(ctx context.Context, where state.BackupStore, id string, stems []string) error {
 	store, err := t.openToDelete(ctx, where)
 	if err != nil {
 		return err
 	}
-	return backup.Delete(ctx, store, id, disks)
+	return backup.Delete(ctx, store, id, stems)
 }
 
 func (t *Tender) openToDelete(ctx context.Context, where state.BackupStore) (backup.Store, error) {
@@ -157,7 +164,7 @@ func (t *Tender) deleteRecorded(ctx context.Context, where state.BackupStore, b 
 				return err
 			}
 		}
-	} else if err := backup.Delete(ctx, store, b.ID, len(b.Disks)); err != nil {
+	} else if err := backup.Delete(ctx, store, b.ID, b.Stems()); err != nil {
 		return err
 	}
 	t.RemoveSubfolder(ctx, where, b.UUID, b.ID)

@@ -178,6 +178,9 @@ func (s *scanner) judge(ctx context.Context, id string, known *state.Backup) (*s
 	case m.Mode != s.Record.State().Mode:
 		s.Supervisor.Warn(fmt.Sprintf("%s is left out: it is of a fleet in mode %.10q", id, m.Mode))
 		return nil, nil
+	case m.Backup.HasParts() && !s.Record.State().TakesBackupParts():
+		s.Supervisor.Warn(id + " is left out until all servers are upgraded: it has disks in parts")
+		return nil, nil
 	}
 	b := s.withOrigin(m, known)
 	switch {

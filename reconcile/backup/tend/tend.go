@@ -17,6 +17,8 @@ type Record interface {
 	CommitBackups(ctx context.Context, news *state.BackupNews) error
 	// CommitStep commits a step of the operation.
 	CommitStep(ctx context.Context, step string) error
+	// StepsWith returns the rest of each of its steps that has a prefix, oldest first.
+	StepsWith(prefixes ...string) []string
 	// CheckLeader fails if this process may no longer change a store.
 	CheckLeader() error
 	// MarkPruning commits that the deletion of a backup's files begins, and IsPruning reports whether it did.
@@ -40,8 +42,8 @@ type Supervisor interface {
 	Warn(message string)
 	// Announce reports the start of an activity. It returns an error instead if the work is to end.
 	Announce(activity string) error
-	// Meter returns a writer that reports the bytes written to it as the progress of an activity.
-	Meter(activity string, total int64) io.Writer
+	// Meter returns a writer that reports the bytes written to it as the progress of an activity, beyond done.
+	Meter(activity string, done, total int64) io.Writer
 	// IsInterruption reports whether an error ends the work for now, and says nothing about a store.
 	IsInterruption(err error) bool
 }

@@ -67,11 +67,12 @@ func (s *site) IsPruning(id string) bool { return s.pruning[id] }
 func (s *site) Access() backup.Access {
 	return backup.Access{Spec: s.State().Whole(), Folders: s.folders}
 }
-func (s *site) Bandwidth() int64              { return 0 }
-func (s *site) Warn(message string)           { s.warnings = append(s.warnings, message) }
-func (s *site) Announce(string) error         { return nil }
-func (s *site) Meter(string, int64) io.Writer { return io.Discard }
-func (s *site) IsInterruption(err error) bool { return errors.Is(err, errStopped) }
+func (s *site) StepsWith(...string) []string         { return nil }
+func (s *site) Bandwidth() int64                     { return 0 }
+func (s *site) Warn(message string)                  { s.warnings = append(s.warnings, message) }
+func (s *site) Announce(string) error                { return nil }
+func (s *site) Meter(string, int64, int64) io.Writer { return io.Discard }
+func (s *site) IsInterruption(err error) bool        { return errors.Is(err, errStopped) }
 
 func (s *site) CommitStep(context.Context, string) error { return nil }
 
@@ -126,10 +127,12 @@ func (s *site) write(clusterID string, parent *state.Backup) *state.Backup {
 	copy(qcow2, "QFI\xfb\x00\x00\x00\x02")
 	binary.BigEndian.PutUint32(qcow2[20:], 16)
 	binary.BigEndian.PutUint64(qcow2[24:], 1<<30)
-	readBack, err := backup.PutDisk(s.t.Context(), s.open(daily), backup.DiskFile(b.ID, 0), &b.Disks[0],
+	file := backup.DiskFilesOf(b)[0]
+	readBack, err := backup.PutDisk(s.t.Context(), s.open(daily), &file,
 		func(w io.Writer) error { _, err := w.Write(qcow2); return err })
 	s.must(err)
-	s.must(readBack(s.t.Context()))
+	s.must(readBack(s.t.Context(), s.open(daily)))
+	b.SetParts(0, []state.BackupPart{file.BackupPart})
 	s.must(backup.WriteManifest(s.t.Context(), s.open(daily), backup.Manifest{Cluster: clusterID, Backup: *b}))
 	return b
 }
@@ -149,7 +152,7 @@ func (s *site) entry(b *state.Backup) *state.Backup {
 
 // flipByte changes the file of a backup's disk in the folder daily, but not its length. A second call mends the file.
 func (s *site) flipByte(b *state.Backup) {
-	path := filepath.Join(s.folders.Root, daily.Folder, backup.FileOf(b, 0))
+	path := filepath.Join(s.folders.Root, daily.Folder, backup.FileOf(b.PartsOf(0)[0]))
 	data, err := os.ReadFile(path)
 	s.must(err)
 	data[len(data)-1] ^= 1
@@ -157,7 +160,7 @@ func (s *site) flipByte(b *state.Backup) {
 }
 
 func (s *site) loseFiles(where state.BackupStore, b *state.Backup) {
-	s.must(backup.Delete(s.t.Context(), s.open(where), b.ID, 1))
+	s.must(backup.Delete(s.t.Context(), s.open(where), b.ID, b.Stems()))
 }
 
 // wantRecorded fails unless the record has exactly these backups, the oldest first.
@@ -273,8 +276,8 @@ func TestScanTellsCopiesFromMovedBackups(t *testing.T) {
 	if err := s.Scan(t.Context(), tape); !errors.Is(err, errInvalid) {
 		t.Errorf("scanning an empty folder gives %v", err)
 	}
-	s.must(backup.Copy(t.Context(), s.open(daily), s.open(tape), copied))
-	s.must(backup.Copy(t.Context(), s.open(daily), s.open(tape), moved))
+	s.must(backup.Copier{From: s.open(daily), To: s.open(tape)}.Copy(t.Context(), copied))
+	s.must(backup.Copier{From: s.open(daily), To: s.open(tape)}.Copy(t.Context(), moved))
 	s.loseFiles(daily, moved)
 	s.must(s.Scan(t.Context(), tape))
 	if got := s.entry(copied).Places(); !slices.Equal(got, []state.BackupStore{daily, tape}) {

@@ -109,26 +109,44 @@ func (v *verifier) conclude(ids []string) error {
 
 // Verifying returns a view of a store that reports each read of a disk of b as the progress of its verification.
 func (t *Tender) Verifying(store backup.Store, b *state.Backup) backup.Store {
-	return tappedStore{store, b, func(_ context.Context, d state.BackupDisk, w io.Writer) io.Writer {
-		return io.MultiWriter(w, t.Supervisor.Meter("verifying "+d.Name+" of "+b.ID, d.StoredBytes))
+	return tappedStore{store, b, func(_ context.Context, d state.BackupDisk, done int64, w io.Writer) io.Writer {
+		return io.MultiWriter(w, t.Supervisor.Meter("verifying "+d.Name+" of "+b.ID, done, d.StoredBytes))
 	}}
 }
 
-// tappedStore lets tap wrap the writer that receives the file of each disk of a backup.
+// tappedStore lets tap wrap the writer that receives a file of a disk of a backup. done is how many of the disk's stored
+// bytes lie before that.
 type tappedStore struct {
 	backup.Store
 	b   *state.Backup
-	tap func(context.Context, state.BackupDisk, io.Writer) io.Writer
+	tap func(ctx context.Context, d state.BackupDisk, done int64, w io.Writer) io.Writer
+}
+
+// tapped returns the writer for a file from an offset on.
+func (s tappedStore) tapped(ctx context.Context, name string, offset int64, w io.Writer) io.Writer {
+	for n, d := range s.b.Disks {
+		done := offset
+		for _, p := range s.b.PartsOf(n) {
+			if name == backup.FileOf(p) {
+				return s.tap(ctx, d, done, w)
+			}
+			done += p.StoredBytes
+		}
+	}
+	return w
 }
 
 // Get implements backup.Store.
 func (s tappedStore) Get(ctx context.Context, name string, w io.Writer) error {
-	for n, d := range s.b.Disks {
-		if name == backup.FileOf(s.b, n) {
-			w = s.tap(ctx, d, w)
-		}
-	}
-	return s.Store.Get(ctx, name, w)
+	return s.Store.Get(ctx, name, s.tapped(ctx, name, 0, w))
+}
+
+// Open implements backup.Store.
+func (s tappedStore) Open(ctx context.Context, name string) (backup.Ranges, error) {
+	f, err := s.Store.Open(ctx, name)
+	return backup.Ranges{Bytes: f.Bytes, Get: func(ctx context.Context, offset, length int64, w io.Writer) error {
+		return f.Get(ctx, offset, length, s.tapped(ctx, name, offset, w))
+	}}, err
 }
 
 // Checksum implements backup.Checksummer.

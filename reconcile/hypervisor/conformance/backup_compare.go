@@ -44,7 +44,7 @@ func testStreamDifferences(t *testing.T, s *suite) {
 		done, err := s.a.StreamDisks(t.Context(), hypervisor.OfDomain(def.UUID), []hypervisor.DiskStream{{
 			DiskCopy: hypervisor.DiskCopy{Path: root.Path, To: to.Path, Since: hypervisor.MarkPrefix + "lost"},
 			Bytes:    size, Scanned: func(int64) {},
-			Save:    func(_ int64, write func(io.Writer) error) error { return write(io.Discard) },
+			Save:    func(_ hypervisor.Part, write func(io.Writer) error) error { return write(io.Discard) },
 			Summed:  func(n int64, sum hypervisor.ClusterSum) { told[n] = sum },
 			Compare: func(int64) *hypervisor.Comparison { return earlier },
 		}}, hypervisor.MarkPrefix+"next")

@@ -26,9 +26,9 @@ func testStreamDisks(t *testing.T, s *suite) {
 		return s.a.StreamDisks(ctx, hypervisor.OfDomain(def.UUID), []hypervisor.DiskStream{{
 			DiskCopy: hypervisor.DiskCopy{Path: root, To: empty("").Path, Since: hypervisor.MarkPrefix + "a"},
 			Bytes:    size, Scanned: func(int64) {},
-			Save: func(length int64, write func(io.Writer) error) error {
-				if err := write(&file); err != nil || int64(file.Len()) != length {
-					t.Errorf("%d of %d bytes have arrived: %v", file.Len(), length, err)
+			Save: func(part hypervisor.Part, write func(io.Writer) error) error {
+				if err := write(&file); err != nil || int64(file.Len()) != part.Length {
+					t.Errorf("%d of %d bytes have arrived: %v", file.Len(), part.Length, err)
 				}
 				return failure
 			},

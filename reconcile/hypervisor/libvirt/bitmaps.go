@@ -27,6 +27,8 @@ type backupCopy struct {
 	openDisk
 	to    string // an empty qcow2 file
 	since string // the bitmap of an incremental copy, or ""
+	// resumed is the bitmap of a hypervisor.Resumption, or "".
+	resumed string
 
 	speed      int64  // with which a job of our own begins; see pushPace
 	inMemory   bool   // its marks are; see bitmaps_memory.go

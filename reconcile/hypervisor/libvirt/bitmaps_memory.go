@@ -115,41 +115,43 @@ func (d bitmaps) markInMemory(copies []backupCopy, mark string) error {
 	return nil
 }
 
-// freezeChanges gives a node of the disk's size a copy of c.since that no longer changes. It must follow the instant of
-// the backup.
-func (d bitmaps) freezeChanges(c backupCopy, node, name string) error {
-	return d.run("transaction", arguments{"actions": []arguments{
-		{"type": "block-dirty-bitmap-add", "data": arguments{
-			"node": node, "name": name, "granularity": markGranularity, "disabled": true,
-		}},
-		{"type": "block-dirty-bitmap-merge", "data": arguments{
-			"node": node, "target": name, "bitmaps": []arguments{{"node": c.node, "name": c.since}},
-		}},
-	}})
-}
-
 // exportChanges follows beginPull. It exports the disks that use a mark in memory as libvirt has exported the others:
-// under the name of the device, with the bitmap backup-DEVICE. Both end with libvirt's job.
+// under the name of the device, with the bitmap backup-DEVICE.
 func (d bitmaps) exportChanges(copies []backupCopy) error {
 	for _, c := range copies {
-		if !c.usesMemory() {
-			continue
-		}
-		node, err := d.targetNode(c)
-		if err == nil {
-			err = d.freezeChanges(c, node, "backup-"+c.dev)
-		}
-		if err == nil {
-			err = d.run("block-export-add", arguments{
-				"type": "nbd", "id": "np-" + node, "node-name": node, "name": c.dev,
-				"bitmaps": []string{"backup-" + c.dev},
-			})
-		}
-		if err != nil {
-			return err
+		if c.usesMemory() {
+			if err := d.exportMark(c, c.since, c.dev, exportedBitmap(c)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// exportMark exports a disk of a job in pull mode once more, with a copy of a vetted mark that no longer changes. Both
+// end with libvirt's job.
+func (d bitmaps) exportMark(c backupCopy, mark, export, bitmap string) error {
+	node, err := d.targetNode(c)
+	if err != nil {
+		return err
+	}
+	disks, nodes, err := d.listDisks()
+	if err != nil {
+		return err
+	}
+	parts := append(partsBelow(disks[c.dev], nodes, mark), arguments{"node": topNode(nodes, disks[c.dev].Node), "name": mark})
+	err = d.run("transaction", arguments{"actions": []arguments{
+		{"type": "block-dirty-bitmap-add", "data": arguments{
+			"node": node, "name": bitmap, "granularity": markGranularity, "disabled": true,
+		}},
+		{"type": "block-dirty-bitmap-merge", "data": arguments{"node": node, "target": bitmap, "bitmaps": parts}},
+	}})
+	if err != nil {
+		return err
+	}
+	return d.run("block-export-add", arguments{
+		"type": "nbd", "id": "np-" + export, "node-name": node, "name": export, "bitmaps": []string{bitmap},
+	})
 }
 
 // targetNode returns the node in which libvirt's running job in pull mode has opened c.to.

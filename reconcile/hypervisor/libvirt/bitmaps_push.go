@@ -10,6 +10,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
@@ -68,17 +69,21 @@ func (d bitmaps) beginOwnJobs(copies []backupCopy, mark, server string) error {
 func (d bitmaps) gatherMarks(copies []backupCopy) error {
 	disks, nodes, err := d.listDisks()
 	for _, c := range copies {
-		var parts []arguments
-		for _, below := range disks[c.dev].Backing {
-			if !c.inMemory && hasMark(nodes[below.Node()], c.since) {
-				parts = append(parts, arguments{"node": below.Node(), "name": c.since})
-			}
-		}
-		if err == nil && parts != nil {
+		if parts := partsBelow(disks[c.dev], nodes, c.since); err == nil && !c.inMemory && parts != nil {
 			err = d.run("block-dirty-bitmap-merge", arguments{"node": c.node, "target": c.since, "bitmaps": parts})
 		}
 	}
 	return err
+}
+
+// partsBelow returns the parts of a mark that the backing files of a disk have, as QEMU's merge takes them.
+func partsBelow(disk domainxml.LiveDisk, nodes map[string][]bitmap, mark string) (parts []arguments) {
+	for _, below := range disk.Backing {
+		if hasMark(nodes[below.Node()], mark) {
+			parts = append(parts, arguments{"node": below.Node(), "name": mark})
+		}
+	}
+	return parts
 }
 
 // pushJob is one of our jobs as QEMU describes it.

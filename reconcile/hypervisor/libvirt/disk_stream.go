@@ -30,13 +30,14 @@ func (h *host) StreamDisks(
 	for _, d := range disks {
 		paths, s.layouts = append(paths, d.Path), append(s.layouts, diskstream.NewLayout(d.Bytes))
 	}
+	s.adds = make([]bool, len(disks))
 	ctx = h.apartIfOnCeph(ctx, of.UUID, paths...)
 	fromSnapshots := len(disks) > 0 && disks[0].Snapshot != ""
 	err := h.withDisksOf(ctx, "back up", of, paths, func(dom golibvirt.Domain, open []openDisk) error {
 		for i := range open {
 			s.copies = append(s.copies, newBackupCopy(open[i], disks[i].DiskCopy))
 		}
-		if err := h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.vet(s.copies) }); err != nil {
+		if err := h.onBitmaps(ctx, dom, s.vet); err != nil {
 			return err
 		}
 		if fromSnapshots {
@@ -52,11 +53,7 @@ func (h *host) StreamDisks(
 	if err != nil {
 		return hypervisor.Copied{}, cmp.Or(s.saveErr, err)
 	}
-	done := hypervisor.Copied{Quiesced: s.quiesced}
-	for _, layout := range s.layouts {
-		done.Incremental = append(done.Incremental, layout.IsIncremental())
-	}
-	return done, nil
+	return hypervisor.Copied{Quiesced: s.quiesced, Incremental: s.adds}, nil
 }
 
 // streaming is one call of StreamDisks. Its slices have an element for each disk.
@@ -66,11 +63,31 @@ type streaming struct {
 	disks    []hypervisor.DiskStream
 	copies   []backupCopy
 	layouts  []*diskstream.Layout
+	adds     []bool
 	quiesced bool
 
 	// sending is held while the caller's functions may run, because the work on a copier outlasts a cancelled call.
 	sending sync.Mutex
 	saveErr error // a failure of the caller's own
+}
+
+// vet clears the marks of the copies that can't be used.
+func (s *streaming) vet(d bitmaps) error {
+	if slices.ContainsFunc(s.disks, func(d hypervisor.DiskStream) bool { return d.Resume != nil }) {
+		resumed := slices.Clone(s.copies)
+		for n, disk := range s.disks {
+			resumed[n].since = cmp.Or(disk.Resume, &hypervisor.Resumption{}).Mark
+		}
+		if err := d.vet(resumed); err != nil {
+			return err
+		}
+		for n, disk := range s.disks {
+			if s.copies[n].resumed = resumed[n].since; disk.Resume != nil && resumed[n].since == "" {
+				s.copies[n].since = ""
+			}
+		}
+	}
+	return d.vet(s.copies)
 }
 
 // sendFromDomain sends all disks from the QEMU that has them open.
@@ -87,7 +104,7 @@ func (s *streaming) sendFromDomain(ctx context.Context, dom golibvirt.Domain) er
 		if err := s.readChanges(n, export); err != nil {
 			return err
 		}
-		return s.send(ctx, n, export)
+		return s.send(ctx, n, export, s.checking(ctx, dom, s.copies))
 	})
 }
 
@@ -106,7 +123,7 @@ func (s *streaming) takeSnapshots(ctx context.Context, dom golibvirt.Domain) err
 			return s.h.callAtOneInstant(ctx, dom, takingSnapshots(dom, names))
 		})
 	}
-	if err != nil || !slices.ContainsFunc(s.copies, backupCopy.usesMemory) {
+	if err != nil || !slices.ContainsFunc(s.copies, func(c backupCopy) bool { return c.since+c.resumed != "" }) {
 		return err
 	}
 	// QEMU answers for all contexts at once, and its guest's I/O waits while it asks Ceph for the allocation.
@@ -119,13 +136,15 @@ func (s *streaming) sendSnapshot(ctx context.Context, n int) error {
 	if s.copies[n].ReadOnly {
 		source.Path = s.disks[n].Path
 	}
-	bytes, send := s.disks[n].Bytes, func(_ int, export *nbd.Client) error { return s.send(ctx, n, export) }
+	bytes := s.disks[n].Bytes
 	return s.h.withStaging(ctx, copierID(s.id), func(files staging) error {
 		// The disk's To won't do, because it may have got blocks that are newer than the snapshot.
 		return files.withFile(ctx, "qcow2", bytes, func(to domainxml.CopierSource, _ golibvirt.StorageVol) error {
 			copies := []backupCopy{{openDisk: openDisk{dev: domainxml.CopierDisk(0)}, to: to.Path}}
 			return s.h.withCopier(ctx, files.id, []domainxml.CopierSource{source}, func(dom golibvirt.Domain) error {
-				return s.pullUnmarked(ctx, dom, copies, withAllocation, send)
+				return s.pullUnmarked(ctx, dom, copies, withAllocation, func(_ int, export *nbd.Client) error {
+					return s.send(ctx, n, export, s.checking(ctx, dom, copies))
+				})
 			})
 		})
 	})
@@ -140,14 +159,27 @@ func (s *streaming) readChanges(n int, export *nbd.Client) error {
 	if s.copies[n].since == "" {
 		return nil
 	}
-	return s.layouts[n].LimitToChanges(export, exportedBitmap(s.copies[n]))
+	return s.layouts[n].LimitToChanges(export, exportedBitmap(s.copies[n]), s.disks[n].Bytes)
 }
 
-// send passes the file of the n-th disk to the caller.
-func (s *streaming) send(ctx context.Context, n int, export *nbd.Client) error {
+// readResumed limits the range that earlier calls have reached to its changes since then. libvirt exports only one
+// bitmap of a disk. This one is read after the job's instant, so it can only name too many blocks.
+func (s *streaming) readResumed(ctx context.Context, dom golibvirt.Domain, socket string, n int) error {
+	c := s.copies[n]
+	name := "resumed-" + c.dev
+	if err := s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.exportMark(c, c.resumed, name, name) }); err != nil {
+		return err
+	}
+	return s.h.withExport(ctx, s.id, socket, name, []string{nbd.Bitmap(name)}, func(export *nbd.Client) error {
+		return s.layouts[n].LimitToChanges(export, name, s.disks[n].Resume.Reached)
+	})
+}
+
+// send passes the files of the n-th disk to the caller. isIntact fails unless the export still shows its instant.
+func (s *streaming) send(ctx context.Context, n int, export *nbd.Client, isIntact func() error) error {
 	s.sending.Lock()
 	defer s.sending.Unlock()
-	d, layout := s.disks[n], s.layouts[n]
+	d := s.disks[n]
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -157,26 +189,36 @@ func (s *streaming) send(ctx context.Context, n int, export *nbd.Client) error {
 	if s.copies[n].Format == "qcow2" { // Its tables tell the zeros.
 		d.Room = 0
 	}
-	if err := layout.FindData(export, d.Room, d.Scanned); err != nil {
-		return err
-	}
-	var err, layoutErr error
-	if d.Compare != nil && !layout.IsIncremental() {
-		if earlier := d.Compare(layout.DataBytes()); earlier != nil {
-			layoutErr = layout.LimitToDifferences(export, *earlier)
+	var hostErr error
+	d.Save = func(part hypervisor.Part, write func(io.Writer) error) error {
+		if d.Splits && part.IsEmpty { // The caller relies on that without a call of write.
+			if hostErr = isIntact(); hostErr != nil {
+				return hostErr
+			}
 		}
-	}
-	if layoutErr == nil {
-		err = d.Save(layout.Length(), func(w io.Writer) error {
-			layoutErr = layout.Write(w, export, d.Summed)
-			return layoutErr
+		return s.disks[n].Save(part, func(w io.Writer) error {
+			err := write(w)
+			if err == nil && d.Splits {
+				err = isIntact()
+			} else if !errors.Is(err, nbd.ErrFailed) {
+				return err
+			}
+			hostErr = err
+			return err
 		})
 	}
-	if errors.Is(layoutErr, nbd.ErrFailed) {
-		return layoutErr
+	var err error
+	s.adds[n], err = s.layouts[n].Send(export, d, hypervisor.Stride)
+	if hostErr != nil || errors.Is(err, nbd.ErrFailed) || errors.Is(err, nbd.ErrNoSpace) {
+		return cmp.Or(hostErr, err)
 	}
-	s.saveErr = cmp.Or(err, layoutErr)
-	return s.saveErr
+	s.saveErr = err
+	return err
+}
+
+// checking returns a function that fails unless a domain's QEMU still preserves the instant of each copy.
+func (s *streaming) checking(ctx context.Context, dom golibvirt.Domain, copies []backupCopy) func() error {
+	return func() error { return s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.checkPulling(copies) }) }
 }
 
 // pullUnmarked is pull for a job that sets no mark.
@@ -211,11 +253,16 @@ func (s *streaming) pull(
 		err = s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.exportChanges(copies) })
 	}
 	for n := 0; n < len(copies) && err == nil; n++ {
+		if copies[n].resumed != "" {
+			err = s.readResumed(ctx, dom, socket, n)
+		}
+	}
+	for n := 0; n < len(copies) && err == nil; n++ {
 		all := append(slices.Clip(contexts), nbd.Bitmap(exportedBitmap(copies[n])))
 		err = s.h.withExport(ctx, s.id, socket, copies[n].dev, all, func(c *nbd.Client) error { return read(n, c) })
 	}
 	if err == nil {
-		err = s.h.onBitmaps(ctx, dom, func(d bitmaps) error { return d.checkPulling(copies) })
+		err = s.checking(ctx, dom, copies)()
 	}
 	if err != nil { // The job never ends by itself, and EndCopy may be long in coming if the controller is stopping.
 		var cancel context.CancelFunc

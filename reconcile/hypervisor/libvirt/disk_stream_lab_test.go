@@ -52,8 +52,8 @@ func (g streamedGuest) stream(ctx context.Context, since, mark string, meanwhile
 			Path: g.disk, To: scratch.Path, Since: hypervisor.MarkPrefix + since, MarkInMemory: true,
 		},
 		Bytes: g.size, Room: 8 << 20, Scanned: func(int64) {},
-		Save: func(n int64, write func(io.Writer) error) error {
-			length = n
+		Save: func(part hypervisor.Part, write func(io.Writer) error) error {
+			length = part.Length
 			meanwhile()
 			return write(file)
 		},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"sync/atomic"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -84,19 +85,38 @@ type loading struct {
 
 // MergeCopies implements hypervisor.Merger.
 func (*Driver) MergeCopies(
-	ctx context.Context, bytes int64, copies []hypervisor.StoredCopy, write func([]byte, int64) error,
+	ctx context.Context, bytes int64, copies []hypervisor.StoredCopy, marks hypervisor.Bookmarks,
+	write func([]byte, int64) error,
 ) error {
-	_, err := (&loading{LoadRequest: hypervisor.LoadRequest{Copies: copies}}).decode(ctx, bytes, write)
+	reached := func(_ *flatten.Disk, at hypervisor.Bookmark) error { return marks.Reached(at) }
+	l := &loading{LoadRequest: hypervisor.LoadRequest{Copies: copies, Bookmarks: marks}}
+	_, err := l.decode(ctx, bytes, write, reached)
 	return err
 }
 
-// decode passes the data of the copies to write.
-func (l *loading) decode(ctx context.Context, size int64, write func([]byte, int64) error) (*flatten.Disk, error) {
+// OpenCopies implements hypervisor.Merger.
+func (*Driver) OpenCopies(bytes int64, copies []hypervisor.OpenCopy) io.ReaderAt {
+	return flatten.NewReader(bytes, copies)
+}
+
+// decode passes the data of the copies to write, and the bookmarks to reached, unless that is nil.
+func (l *loading) decode(
+	ctx context.Context, size int64, write func([]byte, int64) error,
+	reached func(*flatten.Disk, hypervisor.Bookmark) error,
+) (*flatten.Disk, error) {
 	var writeErr error
 	disk := flatten.NewDisk(size, func(p []byte, offset int64) error {
 		writeErr = write(p, offset)
 		return writeErr
 	})
+	marks := hypervisor.Bookmarks{From: l.Bookmarks.From, Stride: l.Bookmarks.Stride}
+	if reached != nil && l.Bookmarks.Reached != nil {
+		marks.Reached = func(at hypervisor.Bookmark) error {
+			writeErr = reached(disk, at)
+			return writeErr
+		}
+	}
+	disk.UseBookmarks(marks)
 	for _, read := range l.Copies {
 		if err := disk.Add(func(use func(io.Reader) error) error { return read(ctx, use) }); err != nil {
 			if writeErr == nil {
@@ -116,7 +136,7 @@ func (l *loading) checkRoom(ctx context.Context, size int64) error {
 	_, err := l.decode(ctx, size, func(p []byte, _ int64) error {
 		data += int64(len(p))
 		return nil
-	})
+	}, nil)
 	if err == nil && data > l.Room {
 		return fmt.Errorf("%w: the data takes %d MiB", hypervisor.ErrNoSpace, data>>20)
 	}
@@ -125,22 +145,38 @@ func (l *loading) checkRoom(ctx context.Context, size int64) error {
 
 func (l *loading) fill(ctx context.Context, to blockDevice, hash hasher) error {
 	w := newComparingWriter(ctx, to, hash)
-	disk, err := l.decode(ctx, to.Size(), w.write)
-	if err == nil {
-		err = w.sendBatch()
+	disk, err := l.decode(ctx, to.Size(), w.write, func(disk *flatten.Disk, at hypervisor.Bookmark) error {
+		if err := l.settle(w, disk, false); err != nil {
+			return err
+		}
+		*w = *newComparingWriter(ctx, to, hash)
+		err := l.Bookmarks.Reached(at)
+		if err != nil {
+			l.copyErr.Store(&err)
+		}
+		return err
+	})
+	if err != nil {
+		return cmp.Or(w.requests.Wait(), err)
 	}
+	return l.settle(w, disk, true)
+}
+
+// settle makes all durable that a disk has passed on. The writer is of no use afterwards.
+func (l *loading) settle(w *comparingWriter, disk *flatten.Disk, isComplete bool) error {
+	err := w.sendBatch()
 	if err == nil && (l.Used || !hypervisor.TypeOf(l.To.Path).Traits().Thin) {
-		err = l.zeroRest(w, disk)
+		err = l.zero(w, disk.Zeros(isComplete))
 	}
 	if err = cmp.Or(w.requests.Wait(), err); err != nil {
 		return err
 	}
-	return to.Flush()
+	return w.to.Flush()
 }
 
-// zeroRest removes what a volume that was not blank still has of its old content.
-func (l *loading) zeroRest(w *comparingWriter, disk *flatten.Disk) error {
-	for at, length := range disk.Zeros() {
+// zero removes old content from ranges of a volume that was not blank.
+func (l *loading) zero(w *comparingWriter, ranges iter.Seq2[int64, int64]) error {
+	for at, length := range ranges {
 		for end := at + length; at < end; at += zeroBytes {
 			if err := w.zero(at, min(zeroBytes, end-at)); err != nil {
 				return err

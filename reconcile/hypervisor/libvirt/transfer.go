@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path"
 	"strings"
 	"time"
@@ -121,6 +122,19 @@ func mayBeFull(info hypervisor.PoolInfo) bool { return info.Available < info.Cap
 // DownloadVolume implements hypervisor.Storage.
 func (h *host) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
+) error {
+	return h.downloadRange(ctx, pool, name, 0, math.MaxInt64, newStreamWriter(w, progress))
+}
+
+// DownloadRange implements hypervisor.Storage.
+func (h *host) DownloadRange(
+	ctx context.Context, pool hypervisor.Pool, name string, offset, length int64, w io.Writer,
+) error {
+	return h.downloadRange(ctx, pool, name, offset, length, newStreamWriter(w, nil))
+}
+
+func (h *host) downloadRange(
+	ctx context.Context, pool hypervisor.Pool, name string, offset, length int64, target *streamWriter,
 ) (err error) {
 	from := transferred{path: path.Join(pool.Path, name)}
 	if isCeph(pool) {
@@ -138,12 +152,14 @@ func (h *host) DownloadVolume(
 			from.length, err = h.measureLength(ctx, from.ref)
 		}
 	}
-	action, target := "download volume "+from.path, newStreamWriter(w, progress)
+	action, length := "download volume "+from.path, min(length, from.length-offset)
 	// Only libvirt's own folder has variables, and no copier should change their owner.
-	isSmall := from.length <= smallFile || isVariablesFolder(pool.Path)
+	isSmall := length <= smallFile || isVariablesFolder(pool.Path)
 	if err == nil {
 		err = abandonWith(ctx, func() error {
-			return h.onWay(ctx, from, reading, isSmall, func(by way) error { return download(ctx, by, from.length, target) })
+			return h.onWay(ctx, from, reading, isSmall, func(by way) error {
+				return download(ctx, by, offset, offset+length, target)
+			})
 		})
 	}
 	if localErr := target.failure(); localErr != nil {

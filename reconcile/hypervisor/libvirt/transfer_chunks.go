@@ -281,7 +281,7 @@ func (f *holeFinder) isHole(offset, length int64) bool {
 
 // download copies the first bytes of a volume. It asks for no more than a few chunks ahead of the target, and for none
 // that is a hole.
-func download(ctx context.Context, by way, length int64, target *streamWriter) error {
+func download(ctx context.Context, by way, begin, length int64, target *streamWriter) error {
 	type chunk struct {
 		data []byte
 		read chan error
@@ -296,7 +296,7 @@ func download(ctx context.Context, by way, length int64, target *streamWriter) e
 		}
 		var queue []chunk
 		var unused []byte
-		for at := int64(0); at < length || len(queue) > 0; queue = queue[1:] {
+		for at := begin; at < length || len(queue) > 0; queue = queue[1:] {
 			for ; at < length && len(queue) < by.parallel; at += by.chunkBytes {
 				n := min(by.chunkBytes, length-at)
 				if unused == nil {

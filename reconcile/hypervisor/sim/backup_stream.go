@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math/bits"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -33,17 +34,18 @@ func (c *conn) StreamDisks(
 	if len(snapshots) > 0 {
 		_, err = c.takeSnapshots(ctx, "SnapshotDisks", hypervisor.Owner{}, snapshots)
 	}
+	copies := hypervisor.CopiesOf(disks)
+	for i, d := range disks {
+		if d.Resume != nil { // Its marks are looked at afterwards.
+			copies[i].Since = ""
+		}
+	}
 	if err == nil {
-		done, err = c.BackUpDisks(context.WithValue(ctx, streamKey{}, true), of, hypervisor.CopiesOf(disks), mark,
+		done, err = c.BackUpDisks(context.WithValue(ctx, streamKey{}, true), of, copies, mark,
 			func(now hypervisor.JobProgress) { disks[0].Scanned(min(now.BytesDone, disks[0].Bytes)) })
 	}
 	for i := 0; i < len(disks) && err == nil; i++ {
-		if !done.Incremental[i] {
-			done.Incremental[i], err = c.limitToDifferences(ctx, disks[i])
-		}
-		if err == nil {
-			err = c.sendCopy(ctx, disks[i])
-		}
+		done.Incremental[i], err = c.sendDisk(ctx, of, disks[i], done.Incremental[i])
 	}
 	if err != nil {
 		return hypervisor.Copied{}, err
@@ -79,51 +81,135 @@ func sumOfBlock(value uint32) hypervisor.ClusterSum {
 	return hypervisor.SumCluster(binary.BigEndian.AppendUint32(nil, value))
 }
 
-// limitToDifferences turns the full copy of a disk into an incremental one, if the caller has something to compare it
-// with. Unlike a real copy it stays full if a block has become zero, because Data can't hide a block of an older file.
-func (c *conn) limitToDifferences(ctx context.Context, d hypervisor.DiskStream) (limited bool, err error) {
-	if d.Compare == nil || d.Bytes < diskBlocks*hypervisor.ClusterBytes {
-		return false, nil
-	}
-	full, err := c.changeCopy(ctx, d, nil)
+const allBlocks = 1<<diskBlocks - 1
+
+// sendDisk sends what the caller lacks of the copy of a disk, and reports whether that adds to earlier files.
+func (c *conn) sendDisk(ctx context.Context, of hypervisor.Owner, d hypervisor.DiskStream, isLimited bool) (bool, error) {
+	whole, err := c.changeCopy(ctx, d, nil)
 	if err != nil {
 		return false, err
 	}
+	var known, changed uint32
+	if isLimited {
+		known, changed = allBlocks, allBlocks
+	} else if d.Resume != nil {
+		if known, changed, err = c.findResumedChanges(ctx, of, d); err != nil {
+			return false, err
+		}
+	}
+	first, adds := 0, known == allBlocks
+	if !adds {
+		var differing uint32
+		if differing, adds, err = c.findDifferences(ctx, d, whole); err != nil {
+			return false, err
+		}
+		changed |= differing &^ known
+	}
+	if !adds {
+		changed = allBlocks
+	}
+	if d.Resume != nil && known != 0 {
+		first = bits.OnesCount32(blocksIn(hypervisor.Range{Length: d.Resume.Reached}, d.Bytes))
+	}
+	return adds, c.sendParts(ctx, d, whole.data.Only(changed), adds, first)
+}
+
+// findResumedChanges returns the blocks of which the marks of a resumed disk tell, and those that have changed.
+func (c *conn) findResumedChanges(
+	ctx context.Context, of hypervisor.Owner, d hypervisor.DiskStream,
+) (known, changed uint32, err error) {
+	_, err = call(ctx, c.withoutFaults(), "StreamDisks", func(t *txn) (none, error) {
+		owner, err := c.host.findOwner(of)
+		f := t.w.findFile(c.host, d.Path)
+		if err != nil || f.volume == nil {
+			return none{}, fmt.Errorf("%w: %s is gone", hypervisor.ErrAborted, d.Path)
+		}
+		dirtySince := func(mark string) (bitmap uint32, kept bool) {
+			for _, m := range owner.Marks {
+				if d.MarkInMemory && m.Path == d.Path && m.Name == mark {
+					return m.Dirty, true
+				}
+			}
+			bitmap, kept = f.Dirty[mark]
+			return bitmap, kept
+		}
+		if dirty, kept := dirtySince(d.Resume.Mark); kept {
+			known = blocksIn(hypervisor.Range{Length: d.Resume.Reached}, d.Bytes)
+			changed = dirty & known
+			if dirty, kept := dirtySince(d.Since); kept {
+				known, changed = allBlocks, changed|dirty&^known
+			}
+		}
+		return none{}, nil
+	})
+	return known, changed, err
+}
+
+// findDifferences returns the blocks that differ from an earlier content, if the caller has something to compare them
+// with. Unlike a real copy it can't if a block has become zero, because Data can't hide a block of an older file.
+func (c *conn) findDifferences(
+	ctx context.Context, d hypervisor.DiskStream, full streamedCopy,
+) (differing uint32, ok bool, err error) {
+	if d.Compare == nil || d.Bytes < diskBlocks*hypervisor.ClusterBytes {
+		return 0, false, nil
+	}
 	earlier := d.Compare(full.length)
 	if earlier == nil {
-		return false, nil
+		return 0, false, nil
 	}
 	if err := c.DownloadVolume(ctx, full.pool, full.name, earlier.Read, nil); err != nil {
-		return false, err
+		return 0, false, err
 	}
-	var differing uint32
 	for i, value := range full.data {
 		var was hypervisor.ClusterSum
 		if _, err := earlier.Sums.ReadAt(was[:], int64(i*len(was))); err != nil {
-			return false, err
+			return 0, false, err
 		}
 		if was != sumOfBlock(value) {
 			if value == 0 {
-				return false, nil
+				return 0, false, nil
 			}
 			differing |= 1 << i
 		}
 	}
-	_, err = c.changeCopy(ctx, d, func(all Data) Data { return all.Only(differing) })
-	return true, err
+	return differing, true, nil
 }
 
-func (c *conn) sendCopy(ctx context.Context, d hypervisor.DiskStream) error {
-	file, err := c.changeCopy(ctx, d, nil)
-	if err != nil {
-		return err
+// sendParts sends blocks in one file, or in several of which the first covers at least so many.
+func (c *conn) sendParts(ctx context.Context, d hypervisor.DiskStream, data Data, adds bool, first int) error {
+	offsetOf := func(block int) int64 {
+		if block == diskBlocks {
+			return d.Bytes
+		}
+		return int64(block) * (d.Bytes / diskBlocks)
 	}
-	return d.Save(file.length, func(w io.Writer) error {
-		for i, value := range file.data {
-			if value != 0 && d.Summed != nil {
-				d.Summed(int64(i), sumOfBlock(value))
+	for begin, end := 0, 0; begin < diskBlocks; begin = end {
+		for left := c.world.opts.Stride; end < diskBlocks; end++ {
+			if data[end] != 0 {
+				if left--; left < 0 && end >= first && d.Splits && c.world.opts.Stride > 0 {
+					break
+				}
 			}
 		}
-		return c.DownloadVolume(ctx, file.pool, file.name, w, nil)
-	})
+		file, err := c.changeCopy(ctx, d, func(Data) Data { return data.Only(1<<end - 1<<begin) })
+		if err != nil {
+			return err
+		}
+		part := hypervisor.Part{
+			Offset: offsetOf(begin), End: offsetOf(end), Length: file.length, IsEmpty: file.data == Data{}, Adds: adds,
+		}
+		if err := d.Save(part, func(w io.Writer) error { return c.sendCopy(ctx, d, file, w) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *conn) sendCopy(ctx context.Context, d hypervisor.DiskStream, file streamedCopy, w io.Writer) error {
+	for i, value := range file.data {
+		if value != 0 && d.Summed != nil {
+			d.Summed(int64(i), sumOfBlock(value))
+		}
+	}
+	return c.DownloadVolume(ctx, file.pool, file.name, w, nil)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -202,6 +203,19 @@ func (o *openVolume) finish(t *txn, size int64, head, deflated []byte) {
 func (c *conn) DownloadVolume(
 	ctx context.Context, want hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
+	return c.download(ctx, want, name, 0, math.MaxInt64, w, progress)
+}
+
+// DownloadRange meets the faults of DownloadVolume.
+func (c *conn) DownloadRange(
+	ctx context.Context, want hypervisor.Pool, name string, offset, length int64, w io.Writer,
+) error {
+	return c.download(ctx, want, name, offset, length, w, nil)
+}
+
+func (c *conn) download(
+	ctx context.Context, want hypervisor.Pool, name string, offset, length int64, w io.Writer, progress func(int64),
+) error {
 	const method = "DownloadVolume"
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped || admitted.lost {
@@ -218,7 +232,8 @@ func (c *conn) DownloadVolume(
 		return err
 	}
 	buffer := make([]byte, min(from.size/64+headSize, streamChunk))
-	return c.transfer(ctx, method, admitted.cut, from.size, progress, func(n int64) error {
+	_, _ = io.CopyN(io.Discard, from, offset) // It fails only beyond the end.
+	return c.transfer(ctx, method, admitted.cut, max(0, min(length, from.size-offset)), progress, func(n int64) error {
 		_, err := io.CopyBuffer(w, io.LimitReader(from, n), buffer)
 		return err
 	})

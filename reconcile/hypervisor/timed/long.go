@@ -94,6 +94,14 @@ func (t timedHost) DownloadVolume(
 	})
 }
 
+func (t timedHost) DownloadRange(
+	ctx context.Context, pool hypervisor.Pool, name string, offset, length int64, w io.Writer,
+) error {
+	return t.doCopy(ctx, "DownloadRange", func(ctx context.Context) error {
+		return t.host.DownloadRange(ctx, pool, name, offset, length, w)
+	})
+}
+
 func (t timedHost) SendVolume(
 	ctx context.Context, uuid string, req hypervisor.SendRequest, progress func(hypervisor.SendProgress),
 ) error {

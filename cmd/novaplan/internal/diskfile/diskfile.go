@@ -25,15 +25,21 @@ const (
 type File struct {
 	partial      *os.File
 	path, format string
+	source       string
 	size         int64
 	content      io.WriterAt // nil before Begin
 	written      int64
+	saved        *progress // nil unless the file has a bookmark
 }
 
-// Create makes an empty file beside path. The caller must call Discard.
-func Create(path, format string) (*File, error) {
+// Create makes an empty file beside path, or takes the one that an interrupted download of the same source has left.
+// The caller must call Discard.
+func Create(path, format, source string) (*File, error) {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // A rename would replace a device or link.
 		return nil, fmt.Errorf("%s is no regular file: name a new file", path)
+	}
+	if f := findInterrupted(path, format, source); f != nil {
+		return f, nil
 	}
 	partial, err := platform.CreatePrivate(filepath.Dir(path), filepath.Base(path)+".*.partial")
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
@@ -42,7 +48,8 @@ func Create(path, format string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{partial: partial, path: path, format: format}, nil
+	_ = platform.TryLock(partial) // Where there are no locks, no other download takes it either.
+	return &File{partial: partial, path: path, format: format, source: source}, nil
 }
 
 // IsTaken reports whether a file has the final name.
@@ -51,14 +58,22 @@ func (f *File) IsTaken() bool {
 	return err == nil
 }
 
-// Begin sets the size of the disk.
-func (f *File) Begin(size int64) (err error) {
-	f.size = size
-	if f.format == Raw {
+// Begin sets the size of the disk. Unless the download goesOn from the Bookmark, it empties the file.
+func (f *File) Begin(size int64, goesOn bool) error {
+	if goesOn = goesOn && f.saved != nil; !goesOn {
+		if err := errors.Join(f.forget(), f.partial.Truncate(0)); err != nil {
+			return err
+		}
+		f.written = 0
+	}
+	if f.size = size; f.format == Raw {
 		f.content = f.partial
 		return f.partial.Truncate(size)
 	}
-	f.content, err = qcow2.NewWriter(f.partial, size)
+	image, err := qcow2.NewWriter(f.partial, size)
+	if f.content = image; err == nil && goesOn {
+		err = image.Restore(f.saved.Qcow2)
+	}
 	return err
 }
 
@@ -80,6 +95,9 @@ func (f *File) Replace() error {
 	if f.content == nil {
 		return errors.New("no disk has arrived")
 	}
+	if err := f.forget(); err != nil {
+		return err
+	}
 	if image, ok := f.content.(*qcow2.Writer); ok {
 		if err := image.Finish(); err != nil {
 			return err
@@ -98,8 +116,10 @@ func (f *File) Install() error {
 	return errors.Join(f.Replace(), fmt.Errorf("%s was made meanwhile, so the disk is in %s", wanted, f.path))
 }
 
-// Discard removes the file unless it has got its name.
+// Discard removes the file unless it has got its name, or has a Bookmark.
 func (f *File) Discard() {
 	_ = f.partial.Close() // It may be closed already.
-	_ = os.Remove(f.partial.Name())
+	if f.saved == nil {
+		_ = os.Remove(f.partial.Name())
+	}
 }

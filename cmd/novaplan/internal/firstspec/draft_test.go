@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
@@ -285,6 +286,10 @@ func TestMemoryIsOvercommittedOnlyWhereItIsAlready(t *testing.T) {
 	}
 }
 
-func (driver) MergeCopies(context.Context, int64, []hypervisor.StoredCopy, func([]byte, int64) error) error {
+func (driver) OpenCopies(int64, []hypervisor.OpenCopy) io.ReaderAt { return nil }
+
+func (driver) MergeCopies(
+	context.Context, int64, []hypervisor.StoredCopy, hypervisor.Bookmarks, func([]byte, int64) error,
+) error {
 	return hypervisor.ErrUnsupported
 }

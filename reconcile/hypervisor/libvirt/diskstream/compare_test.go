@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -34,7 +35,7 @@ const modelSize = 2*tableSpan + cluster + 512
 // modelDisk has clusters that are zeros but for their 512th byte.
 type modelDisk struct {
 	allocated map[int64]byte
-	dirty     map[int64]bool
+	dirty     map[string]map[int64]bool // by the name of the bitmap
 }
 
 func (d modelDisk) ReadAt(p []byte, offset int64) (int, error) {
@@ -46,7 +47,7 @@ func (d modelDisk) ReadAt(p []byte, offset int64) (int, error) {
 }
 
 func (d modelDisk) Extents(context string, offset, length int64, visit func(int64, int64, uint32)) error {
-	clusters, flags := slices.Sorted(maps.Keys(d.dirty)), uint32(nbd.Dirty)
+	clusters, flags := slices.Sorted(maps.Keys(d.dirty[strings.TrimPrefix(context, nbd.Bitmap(""))])), uint32(nbd.Dirty)
 	if context == nbd.Allocation {
 		clusters, flags = slices.Sorted(maps.Keys(d.allocated)), 0
 	}
@@ -70,10 +71,13 @@ func (d modelDisk) content() map[int64]byte {
 // modelChain keeps the files of a disk's backups, the oldest first, and is the store of their lists.
 type modelChain struct {
 	backup.Store
-	t       *rapid.T
-	backups []*state.Backup
-	files   [][]byte
-	lists   map[string]*bytes.Buffer
+	t     *rapid.T
+	parts []state.BackupPart
+	files [][]byte
+	lists map[string]*bytes.Buffer
+
+	attempts int
+	since    string // the bitmap of the last complete backup
 }
 
 func (c *modelChain) must(err error) {
@@ -92,34 +96,54 @@ func (c *modelChain) Get(_ context.Context, name string, w io.Writer) error {
 	return err
 }
 
-// backUp adds a backup, and returns the clusters that it has or zeroes.
-func (c *modelChain) backUp(d modelDisk, hasBitmap bool) map[int64]bool {
-	l := NewLayout(modelSize)
-	if hasBitmap {
-		c.must(l.LimitToChanges(d, "since"))
+var errInterrupted = errors.New("interrupted")
+
+// attempt adds at most so many files of two clusters. It goes on from a resumption, which may be nil, and returns the
+// next, or nil at the end. has gets the clusters that the files have or zero.
+func (c *modelChain) attempt(
+	d modelDisk, from *hypervisor.Resumption, files int, has map[int64]bool,
+) (next *hypervisor.Resumption) {
+	l, mark := NewLayout(modelSize), strconv.Itoa(c.attempts)
+	c.attempts, d.dirty[mark], next = c.attempts+1, map[int64]bool{}, from
+	goesOn := from != nil && d.dirty[from.Mark] != nil
+	if goesOn {
+		c.must(l.LimitToChanges(d, from.Mark, from.Reached))
 	}
-	c.must(l.FindData(d, 0, func(int64) {}))
-	if !hasBitmap && len(c.backups) > 0 {
-		sums, err := backup.NewDiskSums(modelSize)
-		c.must(err)
-		defer sums.Close()
-		for _, b := range c.backups {
-			c.must(sums.Apply(c.t.Context(), c, b, 0))
+	if d.dirty[c.since] != nil && (from == nil || goesOn) {
+		c.must(l.LimitToChanges(d, c.since, modelSize))
+	}
+	sums, err := backup.NewDiskSums(modelSize)
+	c.must(err)
+	defer sums.Close()
+	earlier := &hypervisor.Comparison{Sums: sums, Read: io.Discard}
+	for _, p := range c.parts {
+		if c.must(sums.Apply(c.t.Context(), c, p)); c.since == "" {
+			earlier.Until = max(earlier.Until, p.End)
 		}
-		c.must(l.LimitToDifferences(d, hypervisor.Comparison{Sums: sums, Read: io.Discard}))
 	}
-	var list backup.SumList
-	defer list.Close()
-	file, has := bytes.NewBuffer(make([]byte, 0, l.Length())), map[int64]bool{}
-	c.must(l.Write(file, d, func(n int64, sum hypervisor.ClusterSum) {
-		has[n] = true
-		list.Add(n, sum)
-	}))
-	b := &state.Backup{ID: strconv.Itoa(len(c.backups)), Disks: make([]state.BackupDisk, 1)}
-	c.must(list.Put(c.t.Context(), c, b, 0))
-	c.backups, c.files = append(c.backups, b), append(c.files, file.Bytes())
-	clear(d.dirty)
-	return has
+	var list *backup.SumList
+	s := hypervisor.DiskStream{Splits: true, Resume: from, Scanned: func(int64) {}}
+	s.Summed = func(n int64, sum hypervisor.ClusterSum) { has[n] = true; list.Add(n, sum) }
+	if len(c.parts) > 0 {
+		s.Compare = func(int64) *hypervisor.Comparison { return earlier }
+	}
+	s.Save = func(p hypervisor.Part, write func(io.Writer) error) error {
+		if files--; files < 0 {
+			return errInterrupted
+		}
+		file, part := &bytes.Buffer{}, state.BackupPart{Stem: strconv.Itoa(len(c.parts)), Offset: p.Offset, End: p.End}
+		list, next = new(backup.SumList), &hypervisor.Resumption{Reached: p.End, Mark: mark}
+		defer list.Close()
+		c.must(errors.Join(write(file), list.Put(c.t.Context(), c, &part)))
+		c.parts, c.files = append(c.parts, part), append(c.files, file.Bytes())
+		return nil
+	}
+	if _, err = l.Send(d, s, func(int64) int64 { return 2 * cluster }); errors.Is(err, errInterrupted) {
+		return next
+	}
+	c.must(err)
+	c.since = mark
+	return nil
 }
 
 func (c *modelChain) restore() map[int64]byte {
@@ -136,29 +160,62 @@ func (c *modelChain) restore() map[int64]byte {
 	return content
 }
 
-func TestChainsWithLostBitmapsRestoreAndStoreOnlyDifferences(t *testing.T) {
-	tier.Of(t, tier.Test, tier.All)
+// read returns what random access finds in these clusters.
+func (c *modelChain) read(clusters []int64) map[int64]byte {
+	var copies []hypervisor.OpenCopy
+	for n, file := range slices.Backward(c.files) {
+		open := func() (io.ReaderAt, error) { return bytes.NewReader(file), nil }
+		copies = append(copies, hypervisor.OpenCopy{Offset: c.parts[n].Offset, End: c.parts[n].End, Open: open})
+	}
+	content, disk, p := map[int64]byte{}, flatten.NewReader(modelSize, copies), make([]byte, 1)
+	for _, n := range clusters {
+		if _, err := disk.ReadAt(p, n*cluster+511); err != nil {
+			c.t.Fatal(err)
+		} else if p[0] != 0 {
+			content[n] = p[0]
+		}
+	}
+	return content
+}
+
+func TestChainsSurviveLostBitmapsAndInterruptions(t *testing.T) {
+	tier.Of(t, tier.CI, tier.All)
 	places := []int64{0, 1, perChunk - 1, perChunk, perTable - 1, perTable, 2 * perTable, 2*perTable + 1}
 	property.Check(t, func(t *rapid.T) {
-		d, c := modelDisk{map[int64]byte{}, map[int64]bool{}}, &modelChain{t: t, lists: map[string]*bytes.Buffer{}}
-		for night := range 5 {
-			before := d.content()
+		d := modelDisk{map[int64]byte{}, map[string]map[int64]bool{}}
+		c := &modelChain{t: t, lists: map[string]*bytes.Buffer{}}
+		change := func(written map[int64]bool) {
 			for range rapid.IntRange(0, 6).Draw(t, "writes") {
 				n := rapid.SampledFrom(places).Draw(t, "cluster")
-				d.allocated[n], d.dirty[n] = rapid.ByteRange(0, 3).Draw(t, "value"), true
+				d.allocated[n], written[n] = rapid.ByteRange(0, 3).Draw(t, "value"), true
+				for _, bitmap := range d.dirty {
+					bitmap[n] = true
+				}
 				if d.allocated[n] == 3 { // This one stands for a discard.
 					delete(d.allocated, n)
 				}
 			}
-			hasBitmap := night > 0 && rapid.Bool().Draw(t, "bitmap")
-			has := c.backUp(d, hasBitmap)
-			if got := c.restore(); !maps.Equal(got, d.content()) {
-				t.Fatalf("night %d restores as %v, want %v", night, got, d.content())
+			if rapid.IntRange(0, 2).Draw(t, "crash") == 0 {
+				clear(d.dirty)
 			}
-			for n := range has {
-				if night > 0 && !hasBitmap && before[n] == d.allocated[n] {
-					t.Fatalf("night %d has stored the cluster %d again", night, n)
+		}
+		for night := range 3 {
+			var from *hypervisor.Resumption
+			for _, files := range []int{rapid.IntRange(1, 4).Draw(t, "files"), 1, len(places)} {
+				written, has := map[int64]bool{}, map[int64]bool{}
+				change(written)
+				next := c.attempt(d, from, files, has)
+				for n := range has {
+					if !written[n] && (from == nil && night > 0 || from != nil && n*cluster < from.Reached) {
+						t.Fatalf("night %d has stored the cluster %d again", night, n)
+					}
 				}
+				if from = next; from == nil {
+					break
+				}
+			}
+			if got, read := c.restore(), c.read(places); !maps.Equal(got, d.content()) || !maps.Equal(read, got) {
+				t.Fatalf("night %d restores as %v and reads as %v, want %v", night, got, read, d.content())
 			}
 		}
 	})
@@ -180,7 +237,7 @@ func BenchmarkBackup(b *testing.B) {
 	}
 	disk := bytes.NewReader(content)
 	save := func(summed func(int64, hypervisor.ClusterSum)) error {
-		_, err := backup.PutDisk(b.Context(), discardingStore{}, "", &state.BackupDisk{},
+		_, err := backup.PutDisk(b.Context(), discardingStore{}, &backup.DiskFile{},
 			func(w io.Writer) error { return fullLayout(size).Write(w, disk, summed) })
 		return err
 	}
@@ -200,5 +257,5 @@ func BenchmarkBackup(b *testing.B) {
 		defer list.Close()
 		return save(list.Add)
 	})
-	measure("compared", func() error { return fullLayout(size).LimitToDifferences(disk, withZeros(size)) })
+	measure("compared", func() error { return fullLayout(size).LimitToDifferences(disk, withZeros(size), 0, size) })
 }

@@ -58,7 +58,7 @@ func stream(t *testing.T, to, bitmap string, room int64) int64 {
 	must(t, err)
 	l := NewLayout(disk.Size())
 	if bitmap != "" {
-		must(t, l.LimitToChanges(disk, bitmap))
+		must(t, l.LimitToChanges(disk, bitmap, disk.Size()))
 	}
 	must(t, l.FindData(disk, room, func(int64) {}))
 	var file bytes.Buffer
@@ -132,7 +132,7 @@ func TestAnyFailedReadFailsTheFile(t *testing.T) {
 		}
 		var compared breakingDisk
 		compared.left.Store(nth)
-		err := fullLayout(40*chunk).LimitToDifferences(&compared, withZeros(40*chunk))
+		err := fullLayout(40*chunk).LimitToDifferences(&compared, withZeros(40*chunk), 0, 40*chunk)
 		if !errors.Is(err, nbd.ErrFailed) {
 			t.Errorf("read %d of a comparison: %v", nth, err)
 		}

@@ -38,6 +38,7 @@ type Layout struct {
 	size    int64
 	data    clusterSet
 	changed clusterSet // nil in a full copy; those that aren't data are stored as zeros
+	known   int64      // the clusters before this one are limited to changed
 }
 
 // NewLayout returns the layout of a full copy in which no data has been found yet.
@@ -45,30 +46,64 @@ func NewLayout(size int64) *Layout {
 	return &Layout{size: size, data: make(clusterSet, divideUp(size, tableSpan))}
 }
 
-// LimitToChanges makes the copy an incremental one, of what an exported bitmap shows. It must precede FindData.
-func (l *Layout) LimitToChanges(d Disk, bitmap string) error {
-	l.changed = make(clusterSet, len(l.data))
-	return d.Extents(nbd.Bitmap(bitmap), 0, l.size, func(offset, length int64, flags uint32) {
+// LimitToChanges limits the copy to what an exported bitmap shows, from where the last call has ended up to the byte
+// end. It must precede FindData.
+func (l *Layout) LimitToChanges(d Disk, bitmap string, end int64) error {
+	if l.changed == nil {
+		l.changed = make(clusterSet, len(l.data))
+	}
+	begin := l.known * cluster
+	l.known = divideUp(end, cluster)
+	return d.Extents(nbd.Bitmap(bitmap), begin, max(0, end-begin), func(offset, length int64, flags uint32) {
 		for n := offset / cluster; flags&nbd.Dirty != 0 && n*cluster < offset+length; n++ {
 			l.changed.add(n)
 		}
 	})
 }
 
-// IsIncremental reports whether the copy was limited to changes or to differences.
-func (l *Layout) IsIncremental() bool { return l.changed != nil }
+// Known returns the offset up to which LimitToChanges has limited the copy.
+func (l *Layout) Known() int64 { return min(l.size, l.known*cluster) }
+
+// IsEmpty reports whether the file neither has nor zeroes any cluster.
+func (l *Layout) IsEmpty() bool { s := l.arrange(); return s.end == s.tables }
+
+// Cut returns the layout of a range of the disk, and the end of that. The range begins at the offset begin, reaches at
+// least to least, and has about stride bytes of data. It must follow FindData.
+func (l *Layout) Cut(begin, least, stride int64) (part *Layout, end int64) {
+	part = NewLayout(l.size)
+	if part.known = l.known; l.changed != nil {
+		part.changed = make(clusterSet, len(l.data))
+	}
+	for n := begin / cluster; n*cluster < l.size; n++ {
+		if table := n / perTable; l.data[table] == nil && (l.changed == nil || l.changed[table] == nil) {
+			n = (table+1)*perTable - 1
+			continue
+		}
+		if l.data.has(n) {
+			if stride < cluster && n*cluster >= least {
+				return part, n * cluster
+			}
+			stride -= cluster
+			part.data.add(n)
+		}
+		if l.changed.has(n) {
+			part.changed.add(n)
+		}
+	}
+	return part, l.size
+}
 
 // FindData finds the clusters that may hold something else than zeros. It looks for zeros that QEMU doesn't know of
 // if it may add room bytes to the export's own file. progress gets the offset that it has reached.
 func (l *Layout) FindData(d Disk, room int64, progress func(int64)) error {
 	zeros := sieve{disk: d, data: l.data, room: room}
 	for table := range int64(len(l.data)) {
-		if l.changed != nil && l.changed[table] == nil {
+		begin, end := table*tableSpan, min(l.size, (table+1)*tableSpan)
+		if end <= l.Known() && l.changed[table] == nil {
 			continue
 		}
-		begin, end := table*tableSpan, min(l.size, (table+1)*tableSpan)
 		err := visitData(d, begin, end, func(n int64) {
-			if l.changed == nil || l.changed.has(n) {
+			if n >= l.known || l.changed.has(n) {
 				l.data.add(n)
 			}
 		})

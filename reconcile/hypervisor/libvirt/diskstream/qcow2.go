@@ -65,7 +65,7 @@ func (l *Layout) Write(w io.Writer, disk io.ReaderAt, summed func(int64, hypervi
 		if _, err := w.Write(encoded); err != nil {
 			return err
 		}
-		if err := reads.copyTable(l.data, table); err != nil {
+		if err := reads.copyRange(l.data, table*perTable, (table+1)*perTable); err != nil {
 			return err
 		}
 		for n := table * perTable; summed != nil && n < (table+1)*perTable; n++ {

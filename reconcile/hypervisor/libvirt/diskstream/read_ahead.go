@@ -24,10 +24,10 @@ type read struct {
 	done  chan error
 }
 
-// copyTable copies those clusters of a table that are in a set.
-func (r *readAhead) copyTable(set clusterSet, table int64) error {
-	for n := table * perTable; set[table] != nil && n < (table+1)*perTable; {
-		run := set.run(n)
+// copyRange copies those clusters from first to before end that are in a set. They belong to one table.
+func (r *readAhead) copyRange(set clusterSet, first, end int64) error {
+	for n := first; set[first/perTable] != nil && n < end; {
+		run := min(set.run(n), end-n)
 		if run > 0 {
 			r.begin(n, run)
 		}

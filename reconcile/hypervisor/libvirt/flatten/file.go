@@ -7,12 +7,14 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/novaplan/novaplan/internal/qcow2"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 const sector = 512
@@ -80,6 +82,19 @@ type file struct {
 	ahead   queue
 	later   []run // for the next sweep
 	waiting int   // the runs of data in both
+
+	// done counts the runs that were read, and skipped is how many of them precede the disk's bookmark. That count is
+	// the same each time only until a run has been left to a later sweep.
+	done, skipped int64
+	isDisordered  bool
+}
+
+// source gives access to the bytes of a file.
+type source interface {
+	// read returns n bytes, which are valid until the next call. As in QEMU, zeros follow the file.
+	read(at int64, n int) ([]byte, error)
+	hasPassed(at int64) bool
+	hasEndedAt(at int64) bool
 }
 
 func (f *file) close() {
@@ -92,58 +107,97 @@ func (f *file) close() {
 // and the tables for whose runs there is no memory.
 func (f *file) sweep(r io.Reader) error {
 	w := &window{r: r}
-	if f.cluster == 0 {
-		if err := f.readHeader(w); err != nil {
+	if skipper, ok := r.(hypervisor.Skipper); ok && f.done < f.skipped {
+		if err := f.readRuns(&anywhere{r: skipper}, f.skipped); err != nil {
 			return err
 		}
-	}
-	f.ahead.add(f.later)
-	for f.later = nil; len(f.ahead) > 0; {
-		next := f.ahead.next()
-		if w.hasPassed(next.at) || next.kind == l2Table && f.waiting >= f.disk.maxRuns {
-			f.later = append(f.later, next)
-		} else if err := f.readRun(w, next); err != nil {
+		if w.start = math.MaxInt64; len(f.ahead) > 0 {
+			w.start = max(0, f.ahead[0][0].at-lookBehind)
+		}
+		if err := skipper.SkipTo(w.start); err != nil || len(f.ahead) == 0 {
 			return err
+		}
+	} else {
+		f.ahead.add(f.later)
+		f.later = nil
+	}
+	return f.readRuns(w, math.MaxInt64)
+}
+
+// readRuns reads the runs that lie ahead, until that many are done.
+func (f *file) readRuns(from source, until int64) error {
+	if f.cluster == 0 {
+		tables, err := f.readHeader(from)
+		if err != nil {
+			return err
+		}
+		f.disk.refine(f.cluster)
+		f.ahead.add(tables)
+	}
+	for len(f.ahead) > 0 && f.done < until {
+		next := f.ahead.next()
+		if from.hasPassed(next.at) || next.kind == l2Table && f.waiting >= f.disk.maxRuns {
+			f.later, f.isDisordered = append(f.later, next), true
+			continue
+		}
+		if err := f.readRun(from, next); err != nil {
+			return err
+		}
+		if f.done++; f.done > f.skipped {
+			f.disk.sinceAt += int64(next.length)
+		}
+		if len(f.ahead) > 0 && !f.isDisordered {
+			if err := f.disk.reach(hypervisor.Bookmark{Copy: f.disk.files, Runs: f.done}, f.disk.marks.Stride); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-func (f *file) readHeader(w *window) error {
+// readHeader returns the runs of the L1 table.
+func (f *file) readHeader(w source) (tables []run, _ error) {
 	head, err := w.read(0, qcow2.HeaderBytes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	h, err := qcow2.Parse(head)
 	f.clusterBits, f.size = h.ClusterBits, int64(h.Size)
 	switch {
 	case err != nil || !h.HasKnownVersion() || !h.HasValidClusterSize():
-		return fmt.Errorf("%w: it has no valid header", ErrFormat)
+		return nil, fmt.Errorf("%w: it has no valid header", ErrFormat)
 	case h.BackingOffset != 0 || h.Encryption != 0 || h.Features&^(qcow2.Dirty|qcow2.CompressionType) != 0:
-		return fmt.Errorf("%w: it has a backing file, encryption, or the features %#x", ErrFormat, h.Features)
+		return nil, fmt.Errorf("%w: it has a backing file, encryption, or the features %#x", ErrFormat, h.Features)
 	case f.size <= 0 || f.size > f.disk.size:
-		return fmt.Errorf("%w: its %d bytes don't fit a disk of %d", ErrFormat, f.size, f.disk.size)
+		return nil, fmt.Errorf("%w: its %d bytes don't fit a disk of %d", ErrFormat, f.size, f.disk.size)
 	}
 	f.cluster = 1 << f.clusterBits
 	l1, entries := int64(h.L1Offset), (f.size-1)/f.tableSpan()+1
 	if entries > int64(min(h.L1Entries, qcow2.MaxL1Entries)) || l1 <= 0 || l1 > qcow2.OffsetMask || l1%f.cluster != 0 {
-		return fmt.Errorf("%w: it has no valid L1 table", ErrFormat)
+		return nil, fmt.Errorf("%w: it has no valid L1 table", ErrFormat)
 	}
 	for n := int64(0); n < entries; n += f.cluster / 8 {
-		f.later = append(f.later, run{l1 + 8*n, n * f.tableSpan(), int32(min(8*(entries-n), f.cluster)), l1Entries})
+		tables = append(tables, run{l1 + 8*n, n * f.tableSpan(), int32(min(8*(entries-n), f.cluster)), l1Entries})
 	}
-	f.disk.refine(f.cluster)
 	f.unpacked = make([]byte, f.cluster)
 	if h.Features&qcow2.CompressionType != 0 {
 		f.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(4*MaxWrite))
 	}
-	return err
+	return tables, err
 }
 
 // tableSpan returns how many bytes of the disk an L2 table maps.
 func (f *file) tableSpan() int64 { return f.cluster / 8 * f.cluster }
 
-func (f *file) readRun(w *window, r run) error {
+func (f *file) readRun(w source, r run) error {
+	if f.done < f.skipped && r.kind >= plainClusters {
+		f.waiting--
+		if r.kind == compressedCluster {
+			r.length = int32(f.cluster)
+		}
+		f.disk.hide(r.offset, int64(r.length), true)
+		return nil
+	}
 	p, err := w.read(r.at, int(r.length))
 	switch {
 	case err != nil:
@@ -184,22 +238,31 @@ func (f *file) parseL1(entries []byte, offset int64) (tables []run) {
 // parseL2 returns the data that a table maps, and tells the disk of its zeros.
 func (f *file) parseL2(entries []byte, offset int64) (runs []run) {
 	for ; len(entries) > 0 && offset < f.size; entries, offset = entries[8:], offset+f.cluster {
-		entry := int64(binary.BigEndian.Uint64(entries))
-		switch at, last := entry&qcow2.OffsetMask, len(runs)-1; {
-		case entry&qcow2.Compressed != 0:
-			offsetBits := 70 - f.clusterBits
-			at, sectors := entry&(1<<offsetBits-1), entry&(qcow2.Compressed-1)>>offsetBits+1
-			runs = append(runs, run{at, offset, int32(sectors*sector - at%sector), compressedCluster})
-		case entry&qcow2.ReadsAsZero != 0:
-			f.disk.putZeros(offset, f.cluster)
-		case at == 0:
-		case last >= 0 && runs[last].continuesAt(at, offset):
-			runs[last].length += int32(f.cluster)
+		switch r, isZeros := f.parseEntry(entries, offset); {
+		case isZeros:
+			f.disk.hide(offset, f.cluster, f.done < f.skipped)
+		case r.length == 0:
+		case r.kind == plainClusters && len(runs) > 0 && runs[len(runs)-1].continuesAt(r.at, offset):
+			runs[len(runs)-1].length += r.length
 		default:
-			runs = append(runs, run{at, offset, int32(f.cluster), plainClusters})
+			runs = append(runs, r)
 		}
 	}
 	return runs
+}
+
+// parseEntry returns the data that an entry of an L2 table maps. That has no length if the file lacks the cluster.
+func (f *file) parseEntry(p []byte, offset int64) (_ run, isZeros bool) {
+	switch entry := int64(binary.BigEndian.Uint64(p)); {
+	case entry&qcow2.Compressed != 0:
+		offsetBits := 70 - f.clusterBits
+		at, sectors := entry&(1<<offsetBits-1), entry&(qcow2.Compressed-1)>>offsetBits+1
+		return run{at, offset, int32(sectors*sector - at%sector), compressedCluster}, false
+	case entry&qcow2.ReadsAsZero != 0, entry&qcow2.OffsetMask == 0:
+		return run{}, entry&qcow2.ReadsAsZero != 0
+	default:
+		return run{entry & qcow2.OffsetMask, offset, int32(f.cluster), plainClusters}, false
+	}
 }
 
 // continuesAt reports whether a plain cluster can be added to the run.

@@ -1,5 +1,5 @@
-// Package flatten turns a chain of qcow2 files into the data of their disk. It reads each file only from its start to
-// its end, as one that is compressed or encrypted has to be. Begin at [Disk].
+// Package flatten turns a chain of qcow2 files into the data of their disk. A [Disk] reads each file from its start to
+// its end, so that its checksum can be verified. A [Reader] reads only what it is asked for.
 package flatten
 
 import (
@@ -7,6 +7,9 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"math"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 // ErrFormat means that a file is no qcow2 file that this package can read.
@@ -24,6 +27,10 @@ type Disk struct {
 
 	unit             int64 // the bytes for which a bit stands: the smallest cluster so far
 	decided, written bitmap
+
+	marks   hypervisor.Bookmarks
+	files   int   // that were added
+	sinceAt int64 // the bytes of runs since the last bookmark
 }
 
 // NewDisk returns an empty disk. No file may describe a larger one. write must not keep p.
@@ -32,10 +39,28 @@ func NewDisk(size int64, write func(p []byte, offset int64) error) *Disk {
 		decided: newBitmap(size / MaxWrite), written: newBitmap(size / MaxWrite)}
 }
 
+// UseBookmarks makes the disk pass on only what follows marks.From, and tell of further bookmarks. It must precede Add.
+// What precedes that bookmark counts as passed on, its zeros included.
+func (d *Disk) UseBookmarks(marks hypervisor.Bookmarks) { d.marks = marks }
+
+// reach tells of a bookmark if at least that many bytes have been read since the last.
+func (d *Disk) reach(at hypervisor.Bookmark, least int64) error {
+	if d.marks.Reached == nil || d.sinceAt < max(1, least) {
+		return nil
+	}
+	d.sinceAt = 0
+	return d.marks.Reached(at)
+}
+
 // Add lays a file under those that were added before. read passes the file to use, and is called again if data lies far
 // ahead of its table. Unless a write fails, use reads to the end, so that read can blame damage that it finds there.
 func (d *Disk) Add(read func(use func(io.Reader) error) error) error {
 	f := &file{disk: d}
+	if from := d.marks.From; d.files < from.Copy {
+		f.skipped = math.MaxInt64
+	} else if d.files == from.Copy {
+		f.skipped = from.Runs
+	}
 	defer f.close()
 	for {
 		err := read(func(r io.Reader) error {
@@ -47,21 +72,32 @@ func (d *Disk) Add(read func(use func(io.Reader) error) error) error {
 			}
 			return err
 		})
-		if err != nil || len(f.later) == 0 {
+		if err != nil {
 			return err
 		}
+		if len(f.later) == 0 {
+			d.files++
+			return d.reach(hypervisor.Bookmark{Copy: d.files}, d.marks.Stride/2)
+		}
+		f.isDisordered = true
 	}
 }
 
-// Zeros yields the offset and length of each range that was not passed on, in ascending order.
-func (d *Disk) Zeros() iter.Seq2[int64, int64] {
+// Zeros yields the offset and length of each range that was not passed on, in ascending order. From then on they count
+// as passed on. Unless isComplete, it leaves out those that a further file may still fill.
+func (d *Disk) Zeros(isComplete bool) iter.Seq2[int64, int64] {
+	isZero := func(n int64) bool { return n*d.unit < d.size && !d.written.has(n) && (isComplete || d.decided.has(n)) }
 	return func(yield func(int64, int64) bool) {
-		for at := int64(0); at < d.size; at += d.unit {
-			from := at
-			for at < d.size && !d.written.has(at/d.unit) {
-				at += d.unit
+		for n := int64(0); n*d.unit < d.size; n++ {
+			if !isComplete && d.decided[n/64] == d.written[n/64] {
+				n |= 63
+				continue
 			}
-			if at > from && !yield(from, min(at, d.size)-from) {
+			from := n
+			for ; isZero(n); n++ {
+				d.written.set(n)
+			}
+			if n > from && !yield(from*d.unit, min(n*d.unit, d.size)-from*d.unit) {
 				return
 			}
 		}
@@ -76,10 +112,12 @@ func (d *Disk) refine(cluster int64) {
 	}
 }
 
-// putZeros hides a range of all older files.
-func (d *Disk) putZeros(offset, length int64) {
+// hide hides a range of all older files. Unless it isPassedOn, it is zeros.
+func (d *Disk) hide(offset, length int64, isPassedOn bool) {
 	for at := offset; at < min(offset+length, d.size); at += d.unit {
-		d.decided.set(at / d.unit)
+		if d.decided.set(at / d.unit); isPassedOn {
+			d.written.set(at / d.unit)
+		}
 	}
 }
 

@@ -45,7 +45,7 @@ func flatten(t *testing.T, size, maxRuns int, files ...[]byte) (got result, err 
 		}
 	}
 	covered := got.written
-	for at, length := range d.Zeros() {
+	for at, length := range d.Zeros(true) {
 		clear(got.content[at:][:length])
 		covered += int(length)
 	}

@@ -42,3 +42,25 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 	}
 	return p[:n], nil
 }
+
+// anywhere is a source that has any part of a file at any time.
+type anywhere struct {
+	r    io.ReaderAt
+	held []byte
+	end  int64 // of the file, once a read has met that
+}
+
+func (*anywhere) hasPassed(int64) bool { return false }
+
+func (a *anywhere) hasEndedAt(at int64) bool { return a.end > 0 && at >= a.end }
+
+func (a *anywhere) read(at int64, n int) ([]byte, error) {
+	a.held = slices.Grow(a.held[:0], n)[:n]
+	got, err := a.r.ReadAt(a.held, at)
+	if clear(a.held[got:]); err == io.EOF && got < n {
+		a.end = at + int64(got)
+	} else if err != io.EOF {
+		return a.held, err
+	}
+	return a.held, nil
+}
