@@ -336,6 +336,8 @@ var attributeEdits = map[string]attributeEdit{
 	"volume.disk":            add("volume", "image = image.j\ndisk = 1"),
 	"volume.size":            swap("size = \"10GiB\"\n  # volume", "size = \"20GiB\""),
 	"volume.pool":            add("volume", `pool = pool.p`).but("it is the only pool"),
+	"volume.in_backups":      add("volume", "in_backups = false").but("it acts on the next backup"),
+	"volume.in_replicas":     add("volume", "in_replicas = false").but("it acts on the next round"),
 	"volume.trash_retention": add("volume", `trash_retention = "48h"`).but("the record takes it over"),
 	"volume.lifecycle.prevent_destroy": add("volume", "lifecycle {\n prevent_destroy = true\n}").but(
 		"it counts when the volume would be deleted"),
@@ -389,6 +391,7 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.nic.fixed_ip":          add("nic", `fixed_ip = "10.0.0.99"`),
 	"instance.nic.fixed_ipv6":        add("nic", `fixed_ipv6 = "fd00::99"`),
 	"instance.nic.extra_ips":         add("nic", `extra_ips = ["10.0.0.98"]`),
+	"instance.nic.connected":         add("nic", `connected = false`),
 	"instance.nic.vlan":              add("nic", `vlan = 5`),
 	"instance.nic.mac":               add("nic", `mac = "52:54:00:12:34:56"`),
 	"instance.nic.port_security":     add("nic", `port_security = false`),

@@ -34,7 +34,7 @@ func touchedBy(st state.State, ask *plan.Ask) []spec.Address {
 			return withHostOf(s.Instance)
 		}
 		return nil
-	case plan.AskVerifyBackup, plan.AskDiscardBackup:
+	case plan.AskVerifyBackup, plan.AskDiscardBackup, plan.AskHoldBackup, plan.AskReleaseBackup:
 		if b, ok := st.Backups.Get(named.Label()); ok {
 			return withHostOf(b.Instance)
 		}

@@ -108,7 +108,7 @@ func markWork(st state.State, all []plan.Failover) {
 			case plan.WaitsBackup, plan.WaitsReplica:
 				want := st.Desired.Index.Instances[g.Address]
 				f.Guests[k].Passing = want.Replica != nil &&
-					(r == nil && isWorkedOn[g.Address] || r != nil && !r.Copy.Covers(in))
+					(r == nil && isWorkedOn[g.Address] || r != nil && !r.Copy.Covers(st.KeptInReplica(in)))
 			}
 		}
 	}

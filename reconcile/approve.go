@@ -155,7 +155,7 @@ func (c *Controller) prepareApproval(
 	}
 	command.Manifest = manifest
 	if manifest == nil {
-		command.SameSpec = noteOfSameSpec(c.rec.State(), a)
+		command.SameSpec, command.Message = noteOfSameSpec(c.rec.State(), a), c.rec.State().StorableMessage(a.Message)
 	} else {
 		command.Rehashed = findRehashed(c.opts.Unseal, c.rec.State().Part(a.Tenant()), part)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/transfer"
 )
 
 // openBackups keeps the disks of backups open whose ranges were read last, with their tables. The zero value has none.
@@ -96,7 +96,8 @@ func (c *Controller) fetchRange(ctx context.Context, d disk.Readout) (data []byt
 		}
 	}()
 	if b.disk == nil {
-		if b.disk, b.bytes, err = c.openRanges(calls, d); err != nil {
+		b.disk, b.bytes, err = c.openRanges(calls, d)
+		if err != nil {
 			return nil, 0, err
 		}
 	}
@@ -114,14 +115,8 @@ func (c *Controller) openRanges(ctx context.Context, d disk.Readout) (io.ReaderA
 	if err != nil {
 		return nil, 0, err
 	}
-	var copies []hypervisor.OpenCopy
-	cache := new(disk.BlockCache)
-	for _, f := range files {
-		copies = append(copies, hypervisor.OpenCopy{
-			Offset: f.Offset, End: f.End, Open: sync.OnceValues(func() (io.ReaderAt, error) { return f.Open(ctx, cache) }),
-		})
-	}
-	if _, err := copies[len(copies)-1].Open(); err != nil { // If any file is of an earlier release, the oldest is.
+	copies, err := transfer.OpenCopies(ctx, files)
+	if err != nil {
 		return nil, 0, err
 	}
 	return reader.OpenCopies(files[0].Bytes, copies), files[0].Bytes, nil

@@ -117,6 +117,7 @@ func TestGuestLeavesWhileItsBackupIsCompressed(t *testing.T) {
 
 func TestPruningLeavesARemovedHostAlone(t *testing.T) {
 	withNAS(t, func(f *fleet) {
+		f.spec.Instances[0].Backup.FullEvery = 1
 		old := f.backUpNow()
 		f.setMode(1, spec.ModeDrain)
 		f.apply()

@@ -56,7 +56,8 @@ func TestDrainsAndCrashesStoreNoDiskAgain(t *testing.T) {
 			f.backUpAs("FF")
 			f.backUpAs("ii")
 			f.settle("a migration", askVM(plan.AskMigrate))
-			_, restoreMoved := f.backUpAs("cc")
+			afterMove := map[string]string{"local": "ii", "rbd": "cc"}[kind] // A raw disk has its bitmaps only in memory.
+			_, restoreMoved := f.backUpAs(afterMove)
 			f.backUpAs("ii")
 			if kind == "rbd" { // A simulated qcow2 file keeps its bitmap.
 				h := f.world.OpenDirect(f.only().Host.Short())
@@ -65,7 +66,7 @@ func TestDrainsAndCrashesStoreNoDiskAgain(t *testing.T) {
 			} else {
 				f.settle("another migration", askVM(plan.AskMigrate))
 			}
-			f.backUpAs("cc")
+			f.backUpAs(afterMove)
 			_, restoreLast := f.backUpAs("ii")
 			restoreMoved()
 			restoreLast()

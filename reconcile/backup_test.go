@@ -37,6 +37,16 @@ func tendBackups(f *fleet) {
 	}
 }
 
+func heldNewest(f *fleet) {
+	backedUpTwice(f)
+	f.do(tendOf(plan.AskHoldBackup, f.rec.State().BackupsOf(f.only().UUID)[0]))
+}
+
+func exchangeHolds(f *fleet) {
+	all := f.rec.State().BackupsOf(f.only().UUID)
+	f.asks = []plan.Ask{tendOf(plan.AskReleaseBackup, all[0]), tendOf(plan.AskHoldBackup, all[1])}
+}
+
 func adoptedAndBackedUp(f *fleet) {
 	def := stranger(1)
 	def.Name = "vm"

@@ -129,6 +129,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 		Uploaded: c.images.NoteUpload, Disown: c.images.Disown, Vacate: c.vacate,
 		Backups: opts.Backups, Unseal: c.unseal, Shares: c.hosts.Guard,
 	}
+	c.env.Merger, _ = c.driver.(hypervisor.Merger)
 	c.env.Rounds = replica.New(&c.env.Env, times.Stall)
 	c.env.Firmware = &firmware.Keeper{
 		State: rec.State, Commit: c.env.Commit, Seal: opts.Seal, Unseal: c.unseal, UnsealFormer: opts.UnsealFormer,

@@ -116,6 +116,7 @@ var scenarios = []scenario{
 	{"restore from a bucket", false, inBucket, ask(restoreLatest), 1},
 	{"restore a site", false, func(f *fleet) { f.loseSite() }, (*fleet).restoreSite, 1},
 	{"tend backups", false, backedUpTwice, tendBackups, 1},
+	{"hold backups", false, heldNewest, exchangeHolds, 1},
 	{"restore a backup", false, backedUpTwice, ask(restoreLatest), 1},
 	{"back up into a pool, and prune", true, backedUpIntoPool, ask(backUp), 1},
 	{"restore from another host's pool", false, movedAwayFromBackups, ask(restoreLatest), 1},

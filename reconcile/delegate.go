@@ -58,13 +58,16 @@ func (c *Controller) observeAnew(ctx context.Context, s *spec.Spec) (*observed.F
 }
 
 func (c *Controller) newDoctorRequest() doctor.Request {
+	access := func(b *spec.Bucket) backup.Access {
+		return backup.Access{Spec: &spec.Spec{Buckets: []spec.Bucket{*b}}, Unseal: c.unseal, Folders: c.opts.Backups}
+	}
 	return doctor.Request{
 		Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect, Devices: c.fencer, Served: c.watchesHosts.Load(),
 		Blocklist: c.opts.Blocklist, CephLogin: c.hosts.FindCephLogin,
 		ProbeBucket: func(ctx context.Context, b *spec.Bucket) (string, error) {
-			s := &spec.Spec{Buckets: []spec.Bucket{*b}}
-			return backup.Access{Spec: s, Unseal: c.unseal, Folders: c.opts.Backups}.ProbeBucket(ctx, b.URL())
+			return access(b).ProbeBucket(ctx, b.URL())
 		},
+		SurvivesTheft: func(ctx context.Context, b *spec.Bucket) (bool, error) { return access(b).SurvivesTheft(ctx, b.URL()) },
 		CheckFolder: func(ctx context.Context, in *spec.Instance) string {
 			return c.findFolderFaults(ctx, c.rec.State(), []*spec.Instance{in})[in.Address]
 		},

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/transfer"
@@ -76,15 +78,25 @@ func (c *Controller) sendFiles(ctx context.Context, d disk.Readout, name, format
 	if err := d.Begin(size, from.Of == name, time.Time{}); err != nil {
 		return err
 	}
+	err := c.sendMerged(ctx, m, format, d.Write)
+	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, transfer.ErrChanged) {
+		_ = d.Reached("") // The damage is what the receiver has to hear of.
+	}
+	return err
+}
+
+func (c *Controller) sendMerged(ctx context.Context, m *transfer.Merge, format string, write func([]byte, int64) error) error {
+	size := m.Files[0].Bytes
 	copies, marks := m.Copies()
+	marks.Stride /= 2 // What is on its way to the receiver is lost too.
 	if format == "raw" {
-		return copies[0](ctx, func(r io.Reader) error { return sendRaw(r, size, marks, d.Write) })
+		return copies[0](ctx, func(r io.Reader) error { return sendRaw(r, size, marks, write) })
 	}
 	merger, err := c.qcow2Reader()
 	if err != nil {
 		return err
 	}
-	return merger.MergeCopies(ctx, size, copies, marks, d.Write)
+	return merger.MergeCopies(ctx, size, copies, marks, write)
 }
 
 func (c *Controller) qcow2Reader() (hypervisor.Merger, error) {

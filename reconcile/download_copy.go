@@ -45,7 +45,7 @@ func (c *Controller) readCopy(ctx context.Context, d disk.Readout) (err error) {
 			Message: fmt.Sprintf("%s of %s is being downloaded already: wait for that to end", d.Disk, d.Of)}
 	}
 	mayGoOn, reached, begin := kept != nil, d.Reached, d.Begin
-	d.Reached = func(bookmark string) error { mayGoOn = true; return reached(bookmark) }
+	d.Reached = func(bookmark string) error { mayGoOn = bookmark != ""; return reached(bookmark) }
 	defer func() {
 		if c.downloads.Delete(key); err == nil || !mayGoOn {
 			c.purgeDownloads(context.WithoutCancel(ctx), isOfDisk)

@@ -39,7 +39,7 @@ func TestCopyOfADownloadLastsAsLongAsItIsRead(t *testing.T) {
 						})
 						return nil
 					},
-					Begin: func(int64) error {
+					Begin: func(int64, bool, time.Time) error {
 						for _, trash := range f.rec.State().Trash.All() {
 							file = trash.Disks[0].Path
 						}

@@ -58,11 +58,14 @@ func (f *fleet) checkBackupFiles() {
 	for _, b := range f.rec.State().Backups.All() {
 		for _, where := range b.Places() {
 			if !where.InPool() {
-				want += len(b.Disks) + 1
+				want += len(b.Stems()) + 1
+			}
+			if !where.InPool() && b.Hold != nil {
+				want++
 			}
 		}
-		for _, d := range b.Disks { // Copies get no lists.
-			if d.Sums != "" && !b.Store.InPool() {
+		for _, p := range backup.DiskFilesOf(b) { // Copies get no lists.
+			if p.Sums != "" && !b.Store.InPool() {
 				want++
 			}
 		}
@@ -161,7 +164,7 @@ func (f *fleet) checkReplicasFollow() {
 		if st.HostMode(in.Host) == spec.ModeFenced {
 			continue
 		}
-		if !r.Copy.Covers(in) || len(in.Layers) > 0 {
+		if !r.Copy.Covers(st.KeptInReplica(in)) || len(in.Layers) > 0 {
 			f.t.Errorf("after a round %s has the copy %+v and the layers %v", in.Address, r.Copy, in.Layers)
 			continue
 		}

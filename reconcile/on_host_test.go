@@ -62,7 +62,7 @@ func TestHostsRestoreWhatTheyCanAndTheControllerTheRest(t *testing.T) {
 func TestChangedFileInAPoolDisplacesNoGoodOne(t *testing.T) {
 	withRules(t, spec.Backup{Keep: 2, FullEvery: 1, Pool: "pool.vms"}, func(f *fleet) {
 		good, broken := f.backUpNow(), f.backUpNow()
-		h, name := f.openHost(1), backup.PlainFile(broken.ID, 0)
+		h, name := f.openHost(1), backup.PlainFile(state.DiskStem(broken.ID, 0))
 		pool := hypervisor.Pool{Path: broken.Store.Subpool().Path}
 		var file bytes.Buffer
 		f.must(h.DownloadVolume(f.t.Context(), pool, name, &file, nil))

@@ -173,7 +173,7 @@ func (r *roundFleet) status() planner.RoundStatus { return r.c.ReplicaRounds()[r
 
 // readCopy returns what a failover would give a guest.
 func (r *roundFleet) readCopy(in *state.Instance, c *state.ReplicaCopy) (all []sim.Data) {
-	for _, d := range in.ReplicatedDisks() {
+	for _, d := range r.rec.State().KeptInReplica(in) {
 		var data sim.Data
 		for _, file := range []string{c.DiskOf(d.Path).Base, c.DiskOf(d.Path).Layer} {
 			if file != "" {
@@ -213,7 +213,7 @@ func (r *roundFleet) awaitRound(limit time.Duration) {
 	began := time.Now()
 	for synctest.Wait(); ; synctest.Wait() {
 		c := r.replica().Copy
-		isNew := c.Covers(r.only()) && c.Host == r.replica().Host && c.At.After(began)
+		isNew := c.Covers(r.rec.State().KeptInReplica(r.only())) && c.Host == r.replica().Host && c.At.After(began)
 		if isNew && r.status() == (planner.RoundStatus{}) {
 			break
 		}

@@ -174,7 +174,7 @@ func checkCopiesGoOn(t *testing.T, with func(*testing.T, bool, func(*chainedGues
 			func() { g.take("a") }, func() { g.take("b") }, func() { g.drop("a") }, func() { g.drop("b") },
 		} {
 			step()
-			if !g.rec.State().ReplicaOf(g.only()).Copy.Covers(g.only()) {
+			if !g.rec.State().ReplicaOf(g.only()).Copy.Covers(g.only().ReplicatedDisks()) {
 				t.Fatal("the replica no longer covers the guest")
 			}
 			g.checkReplicasFollow()

@@ -92,6 +92,13 @@ func (b *Backup) HasPlace() bool {
 	return b != nil && (b.Pool != "" || b.Folder != "" || b.Bucket != "")
 }
 
+// KeepsLessThan reports whether the rules have backups deleted sooner than earlier ones did. Either may be nil.
+func (b *Backup) KeepsLessThan(was *Backup) bool {
+	return b.HasPlace() && was.HasPlace() && (b.Keep < was.Keep || b.KeepDaily < was.KeepDaily ||
+		b.KeepWeekly < was.KeepWeekly || b.KeepMonthly < was.KeepMonthly ||
+		float64(b.Interval)*float64(b.Keep) < float64(was.Interval)*float64(was.Keep))
+}
+
 // ChoosesDisks reports whether the block says which disks its snapshots take. b may be nil.
 func (b *Backup) ChoosesDisks() bool { return b != nil && (b.AllDisks || b.RootOnly) }
 

@@ -140,6 +140,8 @@ type NIC struct {
 	FixedIPv6 string   `json:"fixed_ipv6,omitempty"` // in the network's IPv6CIDR
 	ExtraIPs  []string `json:"extra_ips,omitempty"`  // further addresses, in either subnet
 	VLAN      int      `json:"vlan,omitempty"`       // the tag that the host adds and strips; 0 is none
+	// Disconnected shows the guest a card without a link.
+	Disconnected bool `json:"disconnected,omitempty"`
 
 	PortSecurity     PortSecurity `json:"port_security,omitempty"`
 	AllowedAddresses []string     `json:"allowed_addresses,omitempty"` // additional source addresses

@@ -162,3 +162,8 @@ func isNumberedNIC(name string) bool {
 	_, err := strconv.Atoi(number)
 	return ok && err == nil
 }
+
+// IsDisconnected reports whether one of the instance's NICs has no link.
+func (in *Instance) IsDisconnected() bool {
+	return slices.ContainsFunc(in.NICs, func(n NIC) bool { return n.Disconnected })
+}

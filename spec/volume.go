@@ -33,6 +33,9 @@ type Volume struct {
 	SourceVolume Address `json:"source_volume,omitempty"`
 	// Backup schedules backups of the volume alone, attached or not. It has a place of its own.
 	Backup *Backup `json:"backup,omitempty"`
+	// These keep the volume out of the backups and the replica of its guest.
+	NotInBackups  bool `json:"not_in_backups,omitempty"`
+	NotInReplicas bool `json:"not_in_replicas,omitempty"`
 }
 
 // Attach gives a volume to an instance. A volume is attached to one instance at most.

@@ -83,7 +83,7 @@ const (
 	// start is its end.
 	Barrier Action = "barrier"
 
-	// TendBackups is the action of the kinds VerifyBackups, DiscardBackups and ScanBackups. It concerns no instance.
+	// TendBackups is the action that verifies, holds, releases, discards or scans backups. It concerns no instance.
 	TendBackups Action = "backups"
 )
 

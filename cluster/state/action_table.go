@@ -150,6 +150,8 @@ var actionTable = []actionRow{
 		{kind(VerifyBackups), "verify", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(DiscardBackups), "discard", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(ScanBackups), "scan", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(HoldBackups), "hold", levelDefaults, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(ReleaseBackups), "release", levelDefaults, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 }
 

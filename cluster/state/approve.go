@@ -85,9 +85,12 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	t.pruneChunks(c)
 	routine := t.routineOfApproval(c, ops)
 	t.rememberRequest(c, routine)
+	message := fmt.Sprintf("revision %d, %d operations approved, %d withdrawn", t.Head(c.TenantName()), len(ops), len(c.Cancel))
+	if c.Message != "" && t.Level >= levelDefaults {
+		message += ": " + c.Message
+	}
 	t.addEvent(Event{Kind: "revision", By: c.By, Request: c.Request, From: c.From, Tenant: c.TenantName(),
-		Message: fmt.Sprintf("revision %d, %d operations approved, %d withdrawn",
-			t.Head(c.TenantName()), len(ops), len(c.Cancel)), Routine: routine})
+		Message: message, Routine: routine})
 	return nil
 }
 
@@ -184,6 +187,7 @@ func (t *transition) adoptRevision(c *Approve) *Refusal {
 	if wanted.Fleet != "" && !wanted.Tenant {
 		t.Fleet = wanted.Fleet
 	}
+	t.noteKeptLess(c, wanted)
 	t.State = t.Propose(wanted)
 	t.rehashFirstBoots(c)
 	t.pruneHosts()
@@ -249,6 +253,11 @@ func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 		return refused
 	}
 	switch op.Action {
+	case TendBackups:
+		if op.Backup != nil && t.Level >= levelDefaults {
+			job := *op.Backup
+			job.By, op.Backup = c.By, &job
+		}
 	case Create:
 		switch op.Kind {
 		case Undelete:

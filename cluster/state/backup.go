@@ -92,6 +92,11 @@ type Backup struct {
 	// Unreadable says why its files couldn't be read at the time Tried, which is after Checked. They may well be sound.
 	Unreadable string    `json:"unreadable,omitempty"`
 	Tried      time.Time `json:"tried,omitzero"`
+	// These need levelDefaults. Asked says that a command has made it, and Unchanged that the guest was off, with the
+	// disks of the backup before. Neither kind displaces another; see Prunable.
+	Asked     bool        `json:"asked,omitempty"`
+	Unchanged bool        `json:"unchanged,omitempty"`
+	Hold      *BackupHold `json:"hold,omitempty"`
 }
 
 // BackupDisk is one disk in a backup: a compressed qcow2 file, or several that lie over each other.
@@ -157,6 +162,8 @@ type BackupNews struct {
 	Drop    []string          `json:"drop,omitempty"`
 	// Unreadable has the error by ID.
 	Unreadable map[string]string `json:"unreadable,omitempty"`
+	// Holds has the hold by ID, or nil to release one. Put changes none of a backup that the record has.
+	Holds map[string]*BackupHold `json:"holds,omitempty"`
 	// Unfinished replaces the entry with its UUID, or removes that if it IsEmpty.
 	Unfinished *UnfinishedBackup `json:"unfinished,omitempty"`
 }
@@ -174,7 +181,7 @@ func (b *Backup) Address() spec.Address {
 }
 
 // noteBackups records the news of a step.
-func (t *transition) noteBackups(news *BackupNews) {
+func (t *transition) noteBackups(op *Operation, news *BackupNews) {
 	if news == nil {
 		return
 	}
@@ -192,9 +199,13 @@ func (t *transition) noteBackups(news *BackupNews) {
 			b.Guest.SecurityGroups, b.Guest.Open, b.Guest.RestoredIn = nil, false, ""
 		}
 		if t.Level < levelDefaults {
-			b.Guest.Keys, b.Guest.Shape = nil, nil
+			b.Guest.Keys, b.Guest.Shape, b.Asked, b.Unchanged, b.Hold = nil, nil, false, false, nil
+		}
+		if old, ok := t.Backups.Get(b.ID); ok {
+			b.Hold = old.Hold
 		}
 		t.Backups = t.Backups.With(b.ID, &b)
+		t.takeOverUnfinished(&b)
 	}
 	if len(news.Put) > 0 && (t.Level < levelDrift || slices.ContainsFunc(news.Put, t.mayHaveOldAddress)) {
 		t.followInstances()
@@ -214,7 +225,9 @@ func (t *transition) noteBackups(news *BackupNews) {
 			t.Backups = t.Backups.With(id, &b)
 		}
 	}
+	t.noteHolds(op, news.Holds)
 	for _, id := range news.Drop {
+		t.noteDropped(op, id)
 		t.Backups = t.Backups.Without(id)
 	}
 }

@@ -42,7 +42,7 @@ func TestDisksFindTheirBaseInTheParent(t *testing.T) {
 		}
 		b.AddTo(0, parent)
 		for _, was := range parent.Disks {
-			if b.Disks[0].Continues(was) != (was == base) {
+			if b.Disks[0].Continues(was) != (was.Path == base.Path) {
 				t.Errorf("%s: %+v is to continue only %+v, and is wrong about %+v", name, b.Disks[0], base, was)
 			}
 		}

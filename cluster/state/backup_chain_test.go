@@ -194,3 +194,23 @@ func TestEndOfALongChainTakesNoQuota(t *testing.T) {
 		}
 	}
 }
+
+func TestUnfinishedBackupOfADeletedGuestCounts(t *testing.T) {
+	var st State
+	st.Unfinished = st.Unfinished.With("u", &UnfinishedBackup{UUID: "u", Instance: "instance.a"})
+	if st.QuotaUsage(nil)[""][spec.QuotaSnapshots] != 1 {
+		t.Errorf("it counts as %v", st.QuotaUsage(nil))
+	}
+}
+
+func TestRecordedBackupTakesOverTheUnfinishedOne(t *testing.T) {
+	parts := []BackupPart{{Stem: "a.0-001"}, {Stem: "a.0-002"}}
+	for stem, stays := range map[string]bool{"a.0-001": false, "b.0-001": true} {
+		next := transition{State: State{Level: Level}}
+		next.Unfinished = next.Unfinished.With("u", &UnfinishedBackup{Disks: []UnfinishedDisk{{Disk: BackupDisk{Parts: parts}}}})
+		next.takeOverUnfinished(&Backup{UUID: "u", Disks: []BackupDisk{{Parts: []BackupPart{{Stem: stem}}}}})
+		if (next.Unfinished.Len() == 1) != stays {
+			t.Errorf("after a backup with the file %s, %d are unfinished", stem, next.Unfinished.Len())
+		}
+	}
+}

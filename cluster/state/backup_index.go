@@ -25,7 +25,7 @@ type backupSet struct {
 	usable time.Time // of this fleet's newest backup that can be restored
 }
 
-// backupGroup stands for the backups of a set that have the same address, places and pin.
+// backupGroup stands for the backups of a set that have the same address, places and pin, and are all held or not.
 type backupGroup struct {
 	newest *Backup
 	count  int
@@ -45,7 +45,7 @@ func newBackupSet(all []*Backup) *backupSet {
 		}
 		at := slices.IndexFunc(set.groups, func(g backupGroup) bool {
 			return g.newest.Instance == b.Instance && g.newest.Pinned == b.Pinned && g.newest.Store == b.Store &&
-				slices.Equal(g.newest.Copies, b.Copies)
+				(g.newest.Hold == nil) == (b.Hold == nil) && slices.Equal(g.newest.Copies, b.Copies)
 		})
 		if at < 0 {
 			at, set.groups = len(set.groups), append(set.groups, backupGroup{newest: b})

@@ -85,7 +85,7 @@ func BenchmarkOneBackup(b *testing.B) {
 				st.ChainEnd(chain, rules, st.Time)
 				made := Backup{ID: "1-60", UUID: "1", Instance: "instance.g1", Parent: "1-59", At: st.Time}
 				t := transition{State: st}
-				t.noteBackups(&BackupNews{Put: []Backup{made}, Checked: map[string]string{"1-59": ""}})
+				t.noteBackups(&Operation{}, &BackupNews{Put: []Backup{made}, Checked: map[string]string{"1-59": ""}})
 				after := t.indexedLike(&st)
 				if old := after.Prunable(&made, rules); len(old) != 30 || after.Dependent([]string{old[0].ID}) != nil {
 					b.Fatalf("%d can be pruned", len(old))

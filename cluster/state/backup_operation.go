@@ -19,17 +19,25 @@ const (
 	VerifyBackups  Kind = "verify"
 	DiscardBackups Kind = "discard"
 	ScanBackups    Kind = "scan" // record the backups that a store has
+	HoldBackups    Kind = "hold"
+	ReleaseBackups Kind = "release"
 )
 
 // BackupJob holds the parameters of an operation on backups.
 type BackupJob struct {
 	Subject spec.Address `json:"subject,omitempty"` // of a TendBackups
-	IDs     []string     `json:"ids,omitempty"`     // the backups to verify or discard, or the one to restore
+	IDs     []string     `json:"ids,omitempty"`     // the backups to tend, or the one to restore
 	Disk    string       `json:"disk,omitempty"`    // the only disks to restore; see ParseDiskChoices
 	Store   BackupStore  `json:"store,omitzero"`    // to write to, to scan, or to prefer in a restore
 	Asked   bool         `json:"asked,omitempty"`   // a command wants the backup, not the schedule
 	// CopyTo is the bucket that gets a copy of the new backup, if any.
 	CopyTo BackupStore `json:"copy_to,omitzero"`
+	// Note is that of the holds to set.
+	Note string `json:"note,omitempty"`
+	// By is who has approved a TendBackups. The record sets it.
+	By string `json:"by,omitempty"`
+	// Without has the UUIDs of the attached volumes that a backup leaves out.
+	Without []string `json:"without,omitempty"`
 	// Full ends the chain early, to spread full copies over the nights.
 	Full bool `json:"full,omitempty"`
 	// Snapshot is what a restore brings back instead of a backup.

@@ -11,7 +11,7 @@ type BackupPart struct {
 	// Stem is the name of the file without its prefix and its endings. It begins with the ID of the attempt that has
 	// written the file, which is that of the backup unless this was interrupted.
 	Stem string `json:"stem"`
-	// The file has no clusters outside this range of the disk.
+	// Outside this range of the disk, the file has no clusters but those that a later part hides.
 	Offset int64 `json:"offset,omitempty"`
 	End    int64 `json:"end"`
 	// These are as in a BackupDisk.

@@ -8,8 +8,8 @@ import (
 )
 
 // Prunable returns the backups that the rules no longer keep now that made exists, the newest first. Only those of its
-// instance in the same folder or pool are considered. A backup stays while it is an ancestor of a kept backup, or an
-// operation names it.
+// instance in the same folder or pool are considered. A backup stays while it is held, is an ancestor of a kept backup,
+// or an operation names it.
 func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 	known := st.indexedBackups().backupsWith(made.UUID)
 	all, links := ownBackups(known), linksOf(known)
@@ -17,9 +17,9 @@ func (st State) Prunable(made *Backup, rules *spec.Backup) []*Backup {
 	good := slices.DeleteFunc(slices.Clone(subject), func(b *Backup) bool { return !links[b.ID].sound })
 	isCheap := func(b *Backup) bool { return rules.FullEvery != 0 || links[b.ID].depth <= shortChain }
 	// A damaged backup displaces no good one. Nor does it go early: its store may only have been unmounted.
-	wanted := slices.Concat([]*Backup{made}, keptBy(rules, good, isCheap), keptBy(rules, subject, isCheap))
+	wanted := slices.Concat([]*Backup{made}, keptByKind(rules, good, isCheap), keptByKind(rules, subject, isCheap))
 	for _, b := range all {
-		if !b.CompetesWith(made) {
+		if !b.CompetesWith(made) || b.Hold != nil {
 			wanted = append(wanted, b)
 		}
 	}
@@ -51,6 +51,50 @@ func (b *Backup) CompetesWith(made *Backup) bool {
 	// A managed store is a copy that has taken the place of its lost original.
 	return !b.Pinned && b.Instance.Tenant() == made.Instance.Tenant() &&
 		(together || b.Store.Managed && slices.ContainsFunc(made.Copies, b.Store.Same))
+}
+
+// keptByKind applies the rules to the scheduled backups and to those by hand, each kind by itself. A backup that
+// repeats the one before counts for neither, and stays only while it is the newest.
+func keptByKind(rules *spec.Backup, backups []*Backup, isCheap func(*Backup) bool) (kept []*Backup) {
+	var asked, scheduled []*Backup
+	for n, b := range backups {
+		switch {
+		case b.Asked:
+			asked = append(asked, b)
+		case !b.Unchanged:
+			scheduled = append(scheduled, b)
+		case n == 0:
+			kept = append(kept, b)
+		}
+	}
+	return slices.Concat(kept, keptBy(rules, asked, isCheap), keptBy(rules, scheduled, isCheap))
+}
+
+// PushedOut returns the IDs of the backups that Prunable would return after a job has backed a subject up at a time. It
+// takes the new one for a full copy, unless the last chain can go on. ifFull has the further ones that a full copy
+// would push out then.
+func (st State) PushedOut(subject *Instance, job *BackupJob, rules *spec.Backup, now time.Time) (ids, ifFull []string) {
+	all := st.BackupsOf(subject.UUID)
+	if len(all) == 0 {
+		return nil, nil
+	}
+	pushedBy := func(parent string) (pushed []string) {
+		made := &Backup{
+			ID: "new", Instance: subject.Address, UUID: subject.UUID, At: now, Store: job.Store, Asked: job.Asked, Parent: parent,
+		}
+		after := st
+		after.Backups = st.Backups.With(made.ID, made)
+		for _, b := range slices.Backward(after.Prunable(made, rules)) {
+			pushed = append(pushed, b.ID)
+		}
+		return pushed
+	}
+	ifFull = pushedBy("")
+	if chain, flaw := st.Chain(all[0]); flaw != "" || job.Full || st.ChainEnd(chain, rules, now) != "" || len(ifFull) == 0 {
+		return ifFull, nil
+	}
+	ids = pushedBy(all[0].ID)
+	return ids, slices.DeleteFunc(ifFull, func(id string) bool { return slices.Contains(ids, id) })
 }
 
 // keptBy applies each rule by itself to backups, which are the newest first. A month that is over keeps its newest
@@ -87,7 +131,7 @@ func keptBy(rules *spec.Backup, backups []*Backup, isCheap func(*Backup) bool) [
 func (st State) prunes(b *Backup) bool {
 	want := st.Desired.Index.BackupSubject(b.Instance)
 	have, ok := st.BackupSubject(b.Instance)
-	if b.Pinned || want == nil || !want.Backup.HasPlace() || ok && have.UUID != b.UUID {
+	if b.Pinned || b.Hold != nil || want == nil || !want.Backup.HasPlace() || ok && have.UUID != b.UUID {
 		return false
 	}
 	if to := st.Desired.Index.Buckets[want.Backup.Bucket]; to != nil {

@@ -218,8 +218,10 @@ func (t *transition) checkStoring(op *Operation) *Refusal {
 
 // sharesBackups reports whether a released operation may read or delete one of the backups with these IDs.
 func (st State) sharesBackups(released *Operation, ids []string) bool {
+	uuid := released.Backup.Released.UUID()
+	u, _ := st.Unfinished.Get(uuid)
 	return slices.ContainsFunc(ids, func(id string) bool {
 		b, ok := st.Backups.Get(id)
-		return ok && b.UUID == released.Backup.Released.UUID()
+		return ok && b.UUID == uuid || u != nil && u.ID == id
 	})
 }

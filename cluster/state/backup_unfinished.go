@@ -31,6 +31,17 @@ type UnfinishedDisk struct {
 	Disk    BackupDisk `json:"disk"` // Parts has all its files, even if that is one or none.
 	Reached int64      `json:"reached"`
 	AsOf    string     `json:"as_of"`
+	// Latest, unless it is "", is a later attempt that has gone on with the bitmap of AsOf. The disk must have its bitmap
+	// too. An older copy of the disk, such as a revert brings back, has only the first.
+	Latest string `json:"latest,omitempty"`
+}
+
+// Bitmaps returns the IDs of the attempts whose bitmaps the disk needs to go on.
+func (d UnfinishedDisk) Bitmaps() []string {
+	if d.Latest == "" {
+		return []string{d.AsOf}
+	}
+	return []string{d.AsOf, d.Latest}
 }
 
 // Extent returns the offset from which on no part has any cluster.
@@ -64,7 +75,7 @@ func (u *UnfinishedBackup) StoredBytes() (bytes int64) {
 
 // Needs reports whether a disk would go on from the bitmap of the attempt with an ID. u may be nil.
 func (u *UnfinishedBackup) Needs(id string) bool {
-	return u != nil && slices.ContainsFunc(u.Disks, func(d UnfinishedDisk) bool { return d.AsOf == id })
+	return u != nil && slices.ContainsFunc(u.Disks, func(d UnfinishedDisk) bool { return slices.Contains(d.Bitmaps(), id) })
 }
 
 // Keeping returns a copy that has only these disks. The parts that it loses are spent.
@@ -118,5 +129,17 @@ func (t *transition) noteUnfinished(news *UnfinishedBackup) {
 		u := *news
 		u.Store.Host = t.currentAddress(u.Store.Host)
 		t.Unfinished = t.Unfinished.With(u.UUID, &u)
+	}
+}
+
+// takeOverUnfinished forgets the unfinished backup of which b has a file, so that no file has two owners.
+func (t *transition) takeOverUnfinished(b *Backup) {
+	u, ok := t.Unfinished.Get(b.UUID)
+	if !ok {
+		return
+	}
+	stems := append(u.Stems(), u.Spent...)
+	if slices.ContainsFunc(b.Stems(), func(stem string) bool { return slices.Contains(stems, stem) }) {
+		t.Unfinished = t.Unfinished.Without(b.UUID)
 	}
 }

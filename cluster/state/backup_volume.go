@@ -1,6 +1,10 @@
 package state
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
 
 // A volume is backed up like an instance that has only this disk: Backup.Instance and Backup.UUID are the volume's. The
 // operation has Operation.Volume, and gets its Instance as one of the kind OfDisks does.
@@ -19,4 +23,13 @@ func (st State) BackupSubject(a spec.Address) (*Instance, bool) {
 		return v.AsInstance(), true
 	}
 	return st.Instances.Get(string(a))
+}
+
+// WithoutVolumes returns a copy of the instance that lacks the volumes with these UUIDs.
+func (in *Instance) WithoutVolumes(uuids []string) *Instance {
+	c := *in
+	c.Disks = slices.DeleteFunc(slices.Clone(in.Disks), func(d Disk) bool {
+		return d.IsVolume() && slices.Contains(uuids, d.Volume.UUID)
+	})
+	return &c
 }

@@ -14,7 +14,7 @@ import (
 var notDue = regexp.MustCompile(`^(` + strings.Join([]string{
 	// These only say when something happened.
 	`ClockJump|ConfigBlocks\.Since|Enrolled\..*|History\.At|Plans\..*|Restoration\.AsOf|Trash\.(Purged|Object)\..*`,
-	`Hosts\.(FenceChecks\.Since|Fencing\.Steps\.At)|JoinTokens\.Used|Tokens\.Keys\.Created`,
+	`Backups\.Hold\.Since|Hosts\.(FenceChecks\.Since|Fencing\.Steps\.At)|JoinTokens\.Used|Tokens\.Keys\.Created`,
 	`.*\.(Revoked|Fault\.At|RecordedStop\.At)|StoppedDisks\.At|.*\.LastUse`,
 	// These would lock everybody out, if the clock that goes back is wrong.
 	`Tokens\.(Created|Expires)`,

@@ -143,6 +143,8 @@ type Approve struct {
 	Stops []SetStop `json:"stops,omitempty"`
 	// EndsHold is set if the whole spec of a held stack is approved; see Restoration.
 	EndsHold bool `json:"ends_hold,omitempty"`
+	// Message is the reason for an approval without a Manifest; see State.StorableMessage.
+	Message string `json:"message,omitempty"`
 }
 
 // SetInventory records the changed inventory of a host.

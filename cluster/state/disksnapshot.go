@@ -137,6 +137,14 @@ func (st State) Wanted() *Desired {
 // maxSnapshotMessage limits DiskSnapshot.Message, which the label has too.
 const maxSnapshotMessage = 200
 
+// StorableMessage returns as much of the reason for an approval as all members can keep in its event.
+func (st State) StorableMessage(message string) string {
+	if st.isBelow(levelDefaults) {
+		return ""
+	}
+	return phrase.Truncate(message, maxSnapshotMessage)
+}
+
 // WithMessage returns operations whose snapshots have the reason that was given for their approval, if all members can
 // keep that.
 func (st State) WithMessage(ops []Operation, message string) []Operation {

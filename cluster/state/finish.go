@@ -50,7 +50,7 @@ func (t *transition) step(c *Step) *Refusal {
 			t.setOperation(&next)
 		}
 	}
-	t.noteBackups(c.Backups)
+	t.noteBackups(op, c.Backups)
 	t.noteBackupStep(c)
 	if c.Step == StepTaken {
 		t.clearShelvedDigests(op.Instance)
@@ -158,7 +158,8 @@ func (t *transition) finish(c *Finish) *Refusal {
 		t.pinBackups(op.Instance)
 		t.clearTakenBack(op)
 	}
-	if op.Doubt != "" && before != nil && t.ReplicaOf(before) != nil && !t.ReplicaOf(before).Copy.Covers(before) {
+	if op.IsFailover() && before != nil && t.ReplicaOf(before) != nil &&
+		!t.ReplicaOf(before).Copy.Covers(before.ReplicatedDisks()) {
 		t.pinBackups(op.Instance) // They have the disks that have come empty.
 	}
 	t.followOperation(op, before)

@@ -100,7 +100,9 @@ func (st State) CheckLevel(s *spec.Spec, ops []Operation) error {
 		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return spec.IsSparseDigest(v.Digest) }) {
 		level = levelDefaults
 	}
-	if slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.Backup.ChoosesDisks() }) {
+	if slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.Backup.ChoosesDisks() }) ||
+		slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.IsDisconnected() }) ||
+		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return v.NotInBackups || v.NotInReplicas }) {
 		level = levelDefaults
 	}
 	for i := range ops {

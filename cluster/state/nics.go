@@ -42,6 +42,7 @@ func (in *Instance) NICBlocks(blocks []spec.NIC) []spec.NIC {
 	var all []spec.NIC
 	for _, n := range in.NICs {
 		b := spec.NIC{Name: n.Name, Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, Slot: n.Slot}
+		b.Disconnected = n.Disconnected
 		b.ExtraIPs = slices.Collect(strings.FieldsSeq(n.Extra))
 		b.AllowedAddresses = slices.Collect(strings.FieldsSeq(n.Allowed))
 		b.Allow = slices.Collect(strings.FieldsSeq(n.Allow))

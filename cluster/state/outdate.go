@@ -42,6 +42,7 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 	if !c.GoesOn {
 		running, pending = t.abandonOperations(c.Why)
 		t.giveUpReplicas()
+		t.Unfinished = Map[*UnfinishedBackup]{} // Their files may be those of finished backups by now.
 		t.doubtTrash()
 		t.abandonAsks(c.Why)
 	}

@@ -193,6 +193,9 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	}
 	st.countUnprunedBackups(u, prefix)
 	for i := range open {
+		if open[i].Kind == HoldBackups && open[i].Backup != nil {
+			st.countNewHolds(u, open[i].Backup.IDs)
+		}
 		if op := &open[i]; op.Snapshot != nil && !op.IsScheduledCopy() && !op.Snapshot.Temporary {
 			snapshots[op.Snapshot.Address] = 1
 			if op.Snapshot.Only != "" {
@@ -231,6 +234,15 @@ func (st State) countSnapshots(u QuotaUsage, prefix string, open []Operation) {
 	}
 }
 
+// countNewHolds counts the backups that countUnprunedBackups will, once they are held.
+func (st State) countNewHolds(u QuotaUsage, ids []string) {
+	for _, id := range ids {
+		if b, ok := st.Backups.Get(id); ok && st.prunes(b) {
+			u.add(b.Instance, spec.QuotaSnapshots, 1)
+		}
+	}
+}
+
 // countUnprunedBackups counts the backups that no backup block answers for. The end of a long chain is free, because
 // ChainEnd has bounded it already. Otherwise a tenant could not delete a guest whose chains are long.
 func (st State) countUnprunedBackups(u QuotaUsage, prefix string) {
@@ -239,10 +251,16 @@ func (st State) countUnprunedBackups(u QuotaUsage, prefix string) {
 			continue
 		}
 		n := g.count
-		if st.Level >= levelDrift {
+		if st.Level >= levelDrift && g.newest.Hold == nil {
 			n = g.short
 		}
 		u.add(g.newest.Instance, spec.QuotaSnapshots, int64(n))
+	}
+	for _, left := range st.Unfinished.All() { // That of a subject which exists becomes its next backup.
+		if have, ok := st.BackupSubject(left.Instance); strings.HasPrefix(string(left.Instance), prefix) &&
+			(!ok || have.UUID != left.UUID) {
+			u.add(left.Instance, spec.QuotaSnapshots, 1)
+		}
 	}
 }
 
@@ -349,6 +367,9 @@ func (st State) ExceededBy(planned []Operation) (found []Excess) {
 // all others.
 func prefixesOfWork(ops []Operation) (prefixes []string) {
 	for i := range ops {
+		if ops[i].Kind == HoldBackups && ops[i].Backup != nil {
+			prefixes = append(prefixes, prefixOf(ops[i].Backup.Subject.Tenant()))
+		}
 		for _, a := range ops[i].Subjects() {
 			if a != "" && ops[i].mayUseQuota() {
 				prefixes = append(prefixes, prefixOf(a.Tenant()))

@@ -68,6 +68,8 @@ const (
 	OutcomeRestarted EventOutcome = "restarted"
 	// OutcomeRebooted marks no operation, but a host that has rebooted while it was in service.
 	OutcomeRebooted EventOutcome = "rebooted"
+	// OutcomeBackupsGo marks no operation either, but backups that are deleted or may be before their time.
+	OutcomeBackupsGo EventOutcome = "backups go"
 )
 
 func (o *Operation) eventOutcome() EventOutcome {

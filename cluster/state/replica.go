@@ -22,6 +22,8 @@ type Replica struct {
 	Copy *ReplicaCopy `json:"copy,omitempty"`
 	// Next names the files and the mark of the round that runs or comes next. Any of them may exist.
 	Next *ReplicaRound `json:"next,omitempty"`
+	// Walks are the work on disks whose changes are unknown. They need levelDefaults.
+	Walks []ReplicaWalk `json:"walks,omitempty"`
 	// Spent are the files of earlier rounds that are still to be deleted. None has the only copy of any data.
 	Spent []ReplicaFile `json:"spent,omitempty"`
 	// SpentMarks are the marks that the guest's disks may still have, and that nothing needs.
@@ -59,6 +61,22 @@ type ReplicaDisk struct {
 	Comparing ReplicaComparison `json:"comparing,omitzero"`
 }
 
+// ReplicaWalk fills a file with a disk, or compares it with one, a range at a time. No guest can start on it. Up to the
+// byte Reached, the disk differs from the file only where Mark says so.
+type ReplicaWalk struct {
+	Of    string      `json:"of"` // the path of the guest's disk
+	Bytes int64       `json:"bytes"`
+	File  ReplicaFile `json:"file"`
+	// IsNew says that File is to become a base, and is filled up to the byte Filled. Otherwise it is the base of the copy.
+	IsNew       bool   `json:"is_new,omitempty"`
+	Filled      int64  `json:"filled,omitempty"`
+	Fingerprint string `json:"fingerprint,omitempty"` // of File; "" while that is written to
+	Mark        string `json:"mark"`
+	Reached     int64  `json:"reached,omitempty"`
+	// HasLostMark says that File may have blocks anywhere of which Mark knows nothing, so all of it is compared.
+	HasLostMark bool `json:"has_lost_mark,omitempty"`
+}
+
 // ReplicaRound is the names that one attempt at a round may use.
 type ReplicaRound struct {
 	Token string        `json:"token"`
@@ -68,13 +86,18 @@ type ReplicaRound struct {
 // Mark returns the mark that the round sets. It begins like every mark of novaplan.
 func (r *ReplicaRound) Mark() string { return "novaplan-replica-" + r.Token }
 
-// LiveMarks returns the marks of the copy and of the next round.
+// LiveMarks returns the marks of the copy, of the next round and of the walks.
 func (r *Replica) LiveMarks() (marks []string) {
 	if r.Copy != nil && r.Copy.Mark != "" {
 		marks = append(marks, r.Copy.Mark)
 	}
 	if r.Next != nil {
 		marks = append(marks, r.Next.Mark())
+	}
+	for _, w := range r.Walks {
+		if w.Mark != "" {
+			marks = append(marks, w.Mark)
+		}
 	}
 	return marks
 }
@@ -107,6 +130,18 @@ func (st State) ReplicaOf(in *Instance) *Replica {
 // ReplicatedDisks returns the disks that a replica has: those with the guest's data.
 func (in *Instance) ReplicatedDisks() []NamedDisk { return in.BackedUpDisks() }
 
+// KeptInReplica returns the ReplicatedDisks without the volumes that their blocks leave out. The replica's host has room
+// for those too, but they are copied only by a move, and come empty in a failover.
+func (st State) KeptInReplica(in *Instance) []NamedDisk {
+	return slices.DeleteFunc(in.ReplicatedDisks(), func(d NamedDisk) bool {
+		if !d.IsVolume() || d.Volume.Boot {
+			return false
+		}
+		v := st.Desired.Index.Volumes[d.Volume.Address]
+		return v != nil && v.NotInReplicas
+	})
+}
+
 // DiskOf returns the copy of the guest's disk with a path, or nil. c may be nil.
 func (c *ReplicaCopy) DiskOf(path string) *ReplicaDisk {
 	if c == nil {
@@ -118,11 +153,9 @@ func (c *ReplicaCopy) DiskOf(path string) *ReplicaDisk {
 	return nil
 }
 
-// Covers reports whether the copy has every disk that the guest has now. c may be nil.
-func (c *ReplicaCopy) Covers(in *Instance) bool {
-	return c != nil && !slices.ContainsFunc(in.ReplicatedDisks(), func(d NamedDisk) bool {
-		return c.DiskOf(d.Path) == nil
-	})
+// Covers reports whether the copy has each of the disks. c may be nil.
+func (c *ReplicaCopy) Covers(disks []NamedDisk) bool {
+	return c != nil && !slices.ContainsFunc(disks, func(d NamedDisk) bool { return c.DiskOf(d.Path) == nil })
 }
 
 // Files returns the bases and layers of the copy. c may be nil.
@@ -139,7 +172,7 @@ func (c *ReplicaCopy) Files() (all []ReplicaFile) {
 	return all
 }
 
-// Files returns every file that the replica names. Those of Next and Spent may not exist. r may be nil.
+// Files returns every file that the replica names. Those of Next, Walks and Spent may not exist. r may be nil.
 func (r *Replica) Files() []ReplicaFile {
 	if r == nil {
 		return nil
@@ -147,6 +180,11 @@ func (r *Replica) Files() []ReplicaFile {
 	all := append(r.Copy.Files(), r.Spent...)
 	if r.Next != nil {
 		all = append(all, r.Next.Files...)
+	}
+	for _, w := range r.Walks {
+		if w.IsNew {
+			all = append(all, w.File)
+		}
 	}
 	return all
 }

@@ -12,7 +12,7 @@ type NoteReplicas struct {
 	Notes []ReplicaNote `json:"notes"`
 }
 
-// ReplicaNote replaces Copy, Next and Spent of a replica. It is skipped unless the replica still has Version and the
+// ReplicaNote replaces the copy of a replica and the work on it. It is skipped unless the replica still has Version and the
 // note still fits the guest, so its proposer must read the record to learn whether it took effect. Spent files on a
 // host that is fenced or has left the spec go to the trash.
 type ReplicaNote struct {
@@ -23,6 +23,7 @@ type ReplicaNote struct {
 	Operation string        `json:"operation,omitempty"`
 	Copy      *ReplicaCopy  `json:"copy,omitempty"`
 	Next      *ReplicaRound `json:"next,omitempty"`
+	Walks     []ReplicaWalk `json:"walks,omitempty"`
 	Spent     []ReplicaFile `json:"spent,omitempty"`
 	// SpentMarks are those that are still to be dropped. The record adds the marks that the note stops naming.
 	SpentMarks []string `json:"spent_marks,omitempty"`
@@ -46,6 +47,9 @@ func (t *transition) noteReplicas(c *NoteReplicas) *Refusal {
 		}
 		next := *old
 		next.Copy, next.Next, next.Spent, next.SpentMarks = note.Copy, note.Next, note.Spent, note.SpentMarks
+		if t.Level >= levelDefaults {
+			next.Walks = note.Walks
+		}
 		if in, ok := t.Instances.Get(string(old.Instance)); ok && t.mayNote(in, note.Operation) && next.fits(in, old) {
 			next.Spent = t.trashUnreachable(in, next.Spent)
 			t.setReplica(next)

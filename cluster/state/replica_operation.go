@@ -141,6 +141,9 @@ func (t *transition) followOperation(op *Operation, before *Instance) {
 	} else if op.Action == Migrate && !op.Kind.LeavesDisks() && !op.Reverts && !r.isOn(in.Host) {
 		next := *r
 		next.Copy = r.Copy.afterMigration(before, in)
+		if next.Copy != nil && t.Level < levelDefaults {
+			next.Copy.Mark = "" // Older members drop the marks of a disk that they move.
+		}
 		t.setReplica(next)
 		t.followDisks(in, in, retention)
 	} else {
@@ -153,14 +156,13 @@ func (r *Replica) isOn(host spec.Address) bool {
 	return r.Host == host || r.Copy != nil && r.Copy.Host == host
 }
 
-// afterMigration returns the copy for a guest whose disks have the same content in new files, which have no marks. It
-// stays usable until a full copy replaces it. c may be nil.
+// afterMigration returns the copy for a guest whose disks have the same content in new files. c may be nil.
 func (c *ReplicaCopy) afterMigration(before, after *Instance) *ReplicaCopy {
 	if c == nil {
 		return nil
 	}
 	next := new(*c)
-	next.Mark, next.Disks = "", slices.Clone(c.Disks)
+	next.Disks = slices.Clone(c.Disks)
 	now := after.ReplicatedDisks()
 	for _, was := range before.ReplicatedDisks() {
 		i := slices.IndexFunc(now, func(d NamedDisk) bool { return d.Name == was.Name })

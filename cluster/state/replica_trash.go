@@ -139,6 +139,10 @@ func (t *transition) trashCopies(in *Instance, retention time.Duration, chosen f
 			next.Copy = nil
 		}
 	}
+	next.Walks = slices.Clone(next.Walks)
+	for i := range next.Walks { // An older copy of a disk may have the mark, and lack what the walk has read since.
+		next.Walks[i].Mark, next.Walks[i].HasLostMark = "", true
+	}
 	t.setReplica(next)
 }
 
@@ -212,7 +216,10 @@ func (r *Replica) renameHosts(rename func(*spec.Address)) {
 		r.Next = new(*r.Next)
 		r.Next.Files = renamed(r.Next.Files)
 	}
-	r.Spent = renamed(r.Spent)
+	r.Spent, r.Walks = renamed(r.Spent), slices.Clone(r.Walks)
+	for i := range r.Walks {
+		rename(&r.Walks[i].File.Host)
+	}
 }
 
 // holdDiffering holds the entries with those bases of a former copy that a comparison has found to differ. Nothing shows

@@ -42,18 +42,19 @@ func (st State) StartableReplica(in *Instance) (c *ReplicaCopy, flaw string) {
 		return nil, fmt.Sprintf("its replica is on %s, which nobody has read since the record was restored", host)
 	}
 	var lacking, flaws []string
-	disks := in.ReplicatedDisks()
-	for _, d := range disks {
-		if has := r.Copy.CopyOf(in, d); has == nil {
+	disks := st.KeptInReplica(in)
+	for _, d := range in.ReplicatedDisks() { // A failover takes the copy of a volume that is left out, if there is one.
+		isKept := slices.ContainsFunc(disks, func(kept NamedDisk) bool { return kept.Path == d.Path })
+		if has := r.Copy.CopyOf(in, d); has == nil && isKept {
 			lacking = append(lacking, d.phrase())
-		} else if has.Doubt != "" {
+		} else if has != nil && has.Doubt != "" {
 			flaws = append(flaws, fmt.Sprintf("the replica of %s is in doubt, because %s", d.phrase(), has.Doubt))
 		}
 	}
 	if len(lacking) > 0 {
 		flaws = append(flaws, "its replica lacks "+phrase.Join(lacking, "and"))
 	}
-	if len(lacking) == len(disks) {
+	if len(lacking) > 0 && len(lacking) == len(disks) {
 		return nil, flaws[0]
 	}
 	return r.Copy, strings.Join(flaws, "; ")

@@ -422,8 +422,9 @@ type NIC struct {
 	Allow  string `json:"allow,omitempty"`
 	// SegmentationID is that of its network. The NIC holds the VLAN even without the block, as after a takeover.
 	SegmentationID int `json:"segmentation_id,omitempty"`
-	// Slot is that of its block.
-	Slot int `json:"slot,omitempty"`
+	// Slot and Disconnected are those of its block.
+	Slot         int  `json:"slot,omitempty"`
+	Disconnected bool `json:"disconnected,omitempty"`
 }
 
 // Trash is one entry of the trash: the disks of a terminated instance, replaced disks or a deleted volume, kept until

@@ -80,8 +80,8 @@ func listBackups(w, notes io.Writer, all []wire.Backup, o render.Options) error 
 	}
 	const minute = "2006-01-02 15:04"
 	t := o.Table()
-	t.Spare = []string{"MADE", "STORED", "IN", "DISKS", "GUEST", "CHECKED", "HOW", "WHY FULL"}
-	t.Row("BACKUP", "OF", "MADE", "KIND", "STORED", "DISKS", "IN", "CHECKED", "HOW", "GUEST", "WHY FULL")
+	t.Spare = []string{"MADE", "STORED", "IN", "DISKS", "GUEST", "CHECKED", "HOW", "WHY FULL", "CAUSE"}
+	t.Row("BACKUP", "OF", "MADE", "KIND", "STORED", "DISKS", "IN", "CHECKED", "HOW", "GUEST", "CAUSE", "WHY FULL")
 	guest := render.GuestColumn(all, func(b *wire.Backup) (string, string) { return b.Instance, b.Guest.Name })
 	for _, b := range all {
 		var stored int64
@@ -95,6 +95,9 @@ func listBackups(w, notes io.Writer, all []wire.Backup, o render.Options) error 
 		}
 		if slices.ContainsFunc(b.Disks, func(d wire.BackupDisk) bool { return d.Compared }) {
 			kind += ", read again"
+		}
+		if b.Hold != nil {
+			kind += ", HELD"
 		}
 		if b.Flaw != "" {
 			kind, checked = kind+", DAMAGED", "" // The column of the check may be left out.
@@ -111,11 +114,23 @@ func listBackups(w, notes io.Writer, all []wire.Backup, o render.Options) error 
 			where += " (copies: " + strings.Join(b.Copies, ", ") + ")"
 		}
 		t.Row(b.ID, render.Printable(of), b.At.Local().Format(minute), kind, phrase.Bytes(stored),
-			render.Printable(strings.Join(disks, ",")), where, checked, b.How, guest(&b), render.Printable(b.WhyFull))
+			render.Printable(strings.Join(disks, ",")), where, checked, b.How, guest(&b), describeCause(b),
+			render.Printable(b.WhyFull))
 	}
 	if err := t.Write(w, notes); err != nil {
 		return err
 	}
 	_, err := io.WriteString(w, render.BackupFlaws(all))
 	return err
+}
+
+// describeCause says by which count of keep a backup goes.
+func describeCause(b wire.Backup) string {
+	switch {
+	case b.Asked:
+		return "by hand"
+	case b.Unchanged:
+		return "schedule, unchanged"
+	}
+	return "schedule"
 }

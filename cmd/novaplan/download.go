@@ -101,8 +101,9 @@ func (d *downloadCommand) run(ctx context.Context, source, path string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(d.c.Out, "Wrote %s: %s of %s as of %s, %s with %s of data, as %s.\n", path, disk.Name,
-		address.Local(), phrase.Time(disk.At), phrase.Bytes(disk.Bytes), phrase.Bytes(file.Written()), format)
+	what := strings.Join(slices.Compact([]string{disk.Name, string(address.Local())}), " of ")
+	fmt.Fprintf(d.c.Out, "Wrote %s: %s as of %s, %s with %s of data, as %s.\n", path, what,
+		phrase.Time(disk.At), phrase.Bytes(disk.Bytes), phrase.Bytes(file.Written()), format)
 	if len(disk.Others) > 0 && d.disk == "" {
 		d.c.Notef("It also has %s, which -disk downloads.", phrase.List(disk.Others, 8))
 	}
@@ -148,12 +149,12 @@ func (d *downloadCommand) resolve(ctx context.Context, source string) (spec.Addr
 	}
 	var choices []string
 	for _, b := range slices.Backward(all) {
-		isLatest := d.backup == "latest" && b.Flaw == "" &&
+		isLatest := d.backup == wire.LatestBackup && b.Flaw == "" &&
 			!slices.ContainsFunc(all, func(o wire.Backup) bool { return o.Instance != b.Instance || b.Origin != nil })
-		if isLatest || b.ID == d.backup {
+		if isLatest || b.ID == d.backup || b.ID == source && d.backup == wire.LatestBackup {
 			return backupAddress(b), nil
 		}
-		if d.backup == "latest" && b.Flaw != "" {
+		if d.backup == wire.LatestBackup && b.Flaw != "" {
 			d.c.Notef("%s is passed over: %s", b.ID, b.Flaw)
 		}
 		choices = append(choices, b.ID)
@@ -211,6 +212,8 @@ func (d *downloadCommand) receive(
 				d.c.Notef("The download goes on after the %s that have arrived before.", phrase.Bytes(file.Written()))
 			}
 			return file.Begin(disk.Bytes, disk.GoesOn)
+		case p.Bookmark == wire.VoidBookmark:
+			return file.Forget()
 		case p.Bookmark != "":
 			return file.Reach(p.Bookmark)
 		case len(data) > 0:

@@ -29,6 +29,7 @@ import (
 // restoreCommand is one restore.
 type restoreCommand struct {
 	*backupCommand
+	isFresh bool // what it creates doesn't come back from the trash
 	request wire.Ask
 	at      restoreTarget
 	site    siteFlags
@@ -36,7 +37,7 @@ type restoreCommand struct {
 
 func newRestore(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "restore ADDRESS|-all",
+		Use:   "restore ADDRESS|-copy ADDRESS...|-all",
 		Short: "Bring an instance, or some of its disks, back from a backup, a snapshot or the trash",
 		Long: `Restore replaces the disks of a guest, or a volume, with those of a backup or a snapshot. By default it
 takes the newest undamaged backup. It asks first. A running guest is shut down once the restored disks
@@ -46,6 +47,9 @@ If nothing exists at ADDRESS, restore creates it, writes its blocks to restored-
 the new guest stopped. Use this to make a copy beside the original, or to restore into another fleet. A
 guest whose host is fenced is restored on another host. With -replica it starts on its replica instead,
 whatever its on_host_loss and max_age say, also if that is in doubt or lacks a disk.
+
+To test backups, run restore -copy with some guests. Each gets a copy under a new name, which is started
+with its NICs unplugged. -unplugged does the same for a new ADDRESS.
 
 With -trash, restore copies the disks that a failover, a restore or a rebuild has replaced. Use this to
 read the last writes of a dead host in a second guest or in a volume, while the first guest runs on.
@@ -63,6 +67,7 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
   novaplan restore instance.db -snapshot before_pg17
   novaplan restore instance.db_test -snapshot before_pg17    # make a copy
   novaplan restore instance.db_copy -backup db-20261218T160500Z-k3xq7tmw2a
+  novaplan restore -copy db web    # test their newest backups
   novaplan restore instance.db_held -trash 12-1    # read a dead host's disks
   novaplan restore volume.db_root -trash 12-1 -disk root
   novaplan restore instance.db -from /mnt/backups
@@ -76,7 +81,9 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 	addAsAppliedFlag(cmd, &r.flags)
 	ask := &r.request
 	cmd.Flags().StringVar(&ask.Name, "backup", "",
-		"restore the backup with this `ID`, instead of the newest undamaged one")
+		"restore the backup with this `ID`; the default is latest, the newest undamaged one")
+	copies := cmd.Flags().Bool("copy", false, "restore each guest into a new one, and start that with its NICs unplugged")
+	unplugged := cmd.Flags().Bool("unplugged", false, "if restore creates the instance, start it with its NICs unplugged")
 	cmd.Flags().StringVar(&ask.Snapshot, "snapshot", "", "restore the snapshot with this `NAME`, instead of a backup")
 	trash := cmd.Flags().String("trash", "", "restore the replaced disks with this `NAME` in novaplan trash list")
 	cmd.Flags().BoolVar(&ask.Replica, "replica", false, "start a guest whose host is fenced on its replica")
@@ -90,6 +97,9 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 		"if restore creates the instance, connect it to the network with this `NAME`")
 	r.addSiteFlags()
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
+		r.at = restoreTarget{
+			Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network), Unplugged: *unplugged || *copies,
+		}
 		switch err = cmp.Or(r.checkSiteFlags(args), checkPlace(ask.From), r.chooseTrash(*trash)); {
 		case err != nil:
 			return err
@@ -97,22 +107,35 @@ back a terminated guest from the trash, and rollback for a bad edit of the spec.
 			return cli.UsageError(cmd, "-replica doesn't go with -all, -backup, -disk, -from or -snapshot")
 		case r.site.all:
 			return r.restoreAll()
-		case len(args) != 1 || ask.From == "" && r.host != "":
+		case *copies && (len(args) == 0 || len(*disks) > 0 || ask.Snapshot != "" || ask.Replica):
+			return cli.UsageError(cmd, "-copy wants guests or IDs of backups, and no -disk, -replica, -snapshot or -trash")
+		case len(args) != 1 && !*copies || ask.From == "" && r.host != "":
 			return cli.UsageError(cmd, "restore wants one address, such as instance.db; -host goes only with -from")
 		case ask.Snapshot != "" && ask.Name+ask.From != "":
 			return cli.UsageError(cmd, "-snapshot doesn't go with -backup or -from")
 		case slices.Contains(*disks, ""):
 			return cli.UsageError(cmd, "-disk wants a name, such as root")
 		}
-		ask.Instance, err = r.findSubject(args[0])
-		if err != nil {
-			return err
-		}
-		ask.Disk, ask.Host = strings.Join(*disks, ","), r.host
-		r.at = restoreTarget{Pool: blockAddress("pool", *pool), Network: blockAddress("network", *network)}
-		return r.run()
+		return r.restore(args, *disks, *copies)
 	}
 	return cmd
+}
+
+// restore restores what the words stand for, in place or into copies.
+func (r *restoreCommand) restore(words, disks []string, copies bool) (err error) {
+	ask := &r.request
+	ask.Disk, ask.Host = strings.Join(disks, ","), r.host
+	if ask.Name == wire.LatestBackup {
+		ask.Name = ""
+	}
+	if copies {
+		return r.restoreCopies(words)
+	}
+	ask.Instance, err = r.findSubject(words[0])
+	if err != nil {
+		return err
+	}
+	return r.run()
 }
 
 // findSubject returns the address that a word stands for. A name may be that of a guest which only backups remember.
@@ -250,6 +273,10 @@ func (r *restoreCommand) isSubject(in wire.Instance) bool {
 
 // checkPlaceUnnamed refuses the flags that only a declared instance heeds.
 func (r *restoreCommand) checkPlaceUnnamed() error {
+	if r.at.Unplugged {
+		return cli.UsageError(r.cmd, r.request.Instance+" exists: instead of -unplugged, write connected = false in its "+
+			"nic blocks, and run `novaplan apply` first")
+	}
 	if r.at.Pool != "" || r.at.Network != "" {
 		return cli.UsageError(r.cmd, r.request.Instance+" exists: its block says where it is, not -pool or -network; "+
 			"edit that, and run `novaplan apply` first")
@@ -289,6 +316,10 @@ func (r *restoreCommand) createAndRestore() error {
 	r.flags.AutoApprove = r.flags.AutoApprove || file != "" // It replaces only the empty disks that were just approved.
 	if err = r.ask(r.request); err != nil {
 		r.noteEmpty(chosen)
+	} else if r.at.Unplugged && !r.at.isVolume() {
+		flags := r.flags
+		flags.Asks = asksFor(string(plan.AskStart), []string{r.request.Instance})
+		err = runRecorded(r.c, r.cmd, ".", wire.From{}, &flags, "start")
 	}
 	return err
 }
@@ -344,11 +375,18 @@ func (r *restoreCommand) create(backup wire.Backup, file string) error {
 	if file != "" && r.at.isVolume() {
 		r.c.Notef("Its block goes into %s. A second plan then fills %s from %s.\n", file, r.at.Address, backup.ID)
 	} else if file != "" {
-		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, and stays "+
-			"stopped until that file says otherwise.\n", file, r.at.Address, describeSource(backup))
+		then := "stays stopped until that file says otherwise"
+		if r.at.Unplugged {
+			then = "is started with its NICs unplugged"
+		}
+		r.c.Notef("Its blocks go into %s. %s is made with empty disks, gets those of %s, and %s.\n",
+			file, r.at.Address, describeSource(backup), then)
 	}
 	flags := r.flags
 	flags.Target, flags.EmptyFor = []string{r.request.Instance}, backup.ID
+	if r.isFresh {
+		flags.Fresh = []string{string(plan.FreshAll)}
+	}
 	return runApply(r.c, r.cmd, ".", &flags, "restore")
 }
 

@@ -38,7 +38,10 @@ func (r *restoreCommand) addSiteFlags() {
 func (r *restoreCommand) checkSiteFlags(args []string) error {
 	unfit, relation := []string{"originals-off", "of", "ignore-locked", "ignore-unread", "exclude"}, "goes only with"
 	if r.site.all {
-		unfit, relation = []string{"backup", "snapshot", "disk", "pool", "network", "as-applied"}, "doesn't go with"
+		unfit, relation = []string{"snapshot", "disk", "pool", "network", "as-applied", "copy", "unplugged"}, "doesn't go with"
+		if r.request.Name != wire.LatestBackup {
+			unfit = append(unfit, "backup")
+		}
 	}
 	if at := slices.IndexFunc(unfit, r.cmd.Flags().Changed); at >= 0 {
 		return cli.UsageError(r.cmd, fmt.Sprintf("-%s %s -all", unfit[at], relation))

@@ -19,12 +19,14 @@ type restoreTarget struct {
 	Address spec.Address // the instance gets
 	Pool    spec.Address // for all disks; may be "" unless the folder has several
 	Network spec.Address // for all NICs; "" keeps their original networks
+	// Unplugged gives the NICs no link, so that the guest can be started beside its original.
+	Unplugged bool
 }
 
 // declareInstance returns the blocks of an instance that can take the disks of a backup: stopped, with empty disks of
 // the right sizes. Further disks become volumes.
 func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
-	elsewhere := adviseRestore(unusedAddress(at), b)
+	elsewhere := adviseRestore(unusedAddress(at, "instance", "restored"), b)
 	switch {
 	case at.Address.Module() != "":
 		return "", fmt.Errorf("%s is not in the spec, and only its module can declare it; put that back, or "+
@@ -58,8 +60,11 @@ func declareInstance(b wire.Backup, at restoreTarget) (string, error) {
 	if g.SwapMiB > 0 {
 		sizes += "swap = " + sizeLiteral(g.SwapMiB<<20) + "\n"
 	}
-	instance := "flavor = " + hcltext.Reference(flavor) + "\n" + pool +
-		"boot_order = [\"disk\"]\nstate = \"stopped\" # remove this line to start it\n"
+	instance := "flavor = " + hcltext.Reference(flavor) + "\n" + pool + "boot_order = [\"disk\"]\nstate = \"stopped\""
+	if !at.Unplugged {
+		instance += " # remove this line to start it"
+	}
+	instance += "\n"
 	if at.Address.Local() == spec.Address(b.Instance).Local() && g.Name != spec.GuestName(label) && !g.Adopted {
 		instance += "name = " + hcltext.Quote(g.Name) + "\n"
 	}
@@ -174,6 +179,9 @@ func (at restoreTarget) nics(all []wire.BackupNIC) string {
 		}) {
 			text.WriteString("mac = " + hcltext.Quote(n.MAC) + "\n")
 		}
+		if at.Unplugged {
+			text.WriteString("connected = false # remove this line to plug it in\n")
+		}
 		if n.Model != "" {
 			text.WriteString("model = " + hcltext.Quote(n.Model) + "\n")
 		}
@@ -189,7 +197,8 @@ func (at restoreTarget) nics(all []wire.BackupNIC) string {
 }
 
 // unusedAddress returns an address that neither the folder nor the fleet has, so that a restore to it replaces nothing.
-func unusedAddress(at restoreTarget) spec.Address {
+// Its label begins with stem.
+func unusedAddress(at restoreTarget, kind, stem string) spec.Address {
 	taken := map[spec.Address]bool{}
 	for i := range at.Spec.Instances {
 		taken[at.Spec.Instances[i].Address.Local().Block()] = true
@@ -197,9 +206,15 @@ func unusedAddress(at restoreTarget) spec.Address {
 	for i := range at.Status.Instances {
 		taken[spec.Address(at.Status.Instances[i].Address).Local().Block()] = true
 	}
-	a := spec.NewAddress("instance", "restored")
+	for i := range at.Spec.Volumes {
+		taken[at.Spec.Volumes[i].Address.Local().Block()] = true
+	}
+	for i := range at.Status.Volumes {
+		taken[spec.Address(at.Status.Volumes[i].Address).Local().Block()] = true
+	}
+	a := spec.NewAddress(kind, stem)
 	for n := 2; taken[a]; n++ {
-		a = spec.NewAddress("instance", fmt.Sprint("restored", n))
+		a = spec.NewAddress(kind, fmt.Sprint(stem, n))
 	}
 	return a
 }

@@ -113,7 +113,7 @@ func sameDrive(a, b spec.ConfigDrive) bool { return a.Explicit() == b.Explicit()
 func sameNICs(a, b []spec.NIC) bool {
 	return slices.EqualFunc(a, b, func(a, b spec.NIC) bool {
 		return a.Network == b.Network && a.Model == b.Model && a.MAC == b.MAC && a.VLAN == b.VLAN && a.Slot == b.Slot &&
-			slices.Equal(a.FixedIPs(), b.FixedIPs())
+			a.Disconnected == b.Disconnected && slices.Equal(a.FixedIPs(), b.FixedIPs())
 	})
 }
 

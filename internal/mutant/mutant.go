@@ -32,6 +32,8 @@ const (
 	IgnoreAutostart = planted == "ignore_autostart"
 	// IgnoreHigher plans and acts on a domain even though its generation is ahead of the record.
 	IgnoreHigher = planted == "ignore_higher"
+	// IgnoreHold prunes a backup although it is held.
+	IgnoreHold = planted == "ignore_hold"
 	// IgnoreReturn keeps a host fenced although it gives signs of life.
 	IgnoreReturn = planted == "ignore_return"
 	// LoseEvent observes a host once, and afterwards only when the host sends an event.

@@ -140,7 +140,7 @@ type Ask struct {
 	// Record makes a stop overrule the instance's block until it is started again; see state.RecordedStop. All asks of
 	// a plan must agree on it.
 	Record bool `json:",omitempty"`
-	// Reason says why a recorded stop is made.
+	// Reason says why a recorded stop is made, or a backup is held.
 	Reason string `json:",omitempty"`
 	// DespiteLock records a stop although the instance is locked. It needs ByFleet.
 	DespiteLock bool `json:",omitempty"`
@@ -173,9 +173,11 @@ const (
 	// AskBackup makes a backup now, where the instance's backup block says. AskRestore brings one back.
 	AskBackup  AskAction = "backup"
 	AskRestore AskAction = "restore"
-	// These two are about the address backup.ID.
+	// These four are about the address backup.ID.
 	AskVerifyBackup  AskAction = "verify-backup"
 	AskDiscardBackup AskAction = "discard-backup"
+	AskHoldBackup    AskAction = "hold-backup"
+	AskReleaseBackup AskAction = "release-backup"
 	// AskScanBackups records the backups in a pool, on Host unless it is shared. With the address of ScannedFolder, it
 	// records those in the folder Name.
 	AskScanBackups AskAction = "scan-backups"
@@ -185,6 +187,7 @@ const (
 var AskActions = []AskAction{
 	AskReboot, AskMigrate, AskRebuild, AskUndelete, AskConfirm, AskRevert, AskSnapshot, AskDiscard,
 	AskBackup, AskRestore, AskVerifyBackup, AskDiscardBackup, AskScanBackups, AskStart, AskStop, AskMoveSnapshot,
+	AskHoldBackup, AskReleaseBackup,
 }
 
 // ScannedFolder is the address of an AskScanBackups for a folder.

@@ -146,6 +146,8 @@ const (
 	ActUpload           ChangeAction = "upload"        // copy an image on first use, as a step of another operation
 
 	ActRestoreBackup ChangeAction = "restore-backup" // replace disks by those of a backup
+	ActHoldBackup    ChangeAction = "hold-backup"
+	ActReleaseBackup ChangeAction = "release-backup"
 	ActVerifyBackup  ChangeAction = "verify-backup"
 	ActScanBackups   ChangeAction = "scan-backups"
 

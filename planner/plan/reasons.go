@@ -157,6 +157,7 @@ const (
 	CodeInSpec          = "in-spec"           // it can't be removed while the spec has its block
 	CodeStaysBehind     = "stays-behind"      // a snapshot doesn't move
 	CodeHoldsSnapshots  = "holds-snapshots"   // a host left the spec with snapshots on it that are wanted
+	CodeFewerBackups    = "fewer-backups"     // an edit has backups deleted sooner
 	CodeVolume          = "volume"            // a volume can't be as it is wanted, or not yet
 	CodeImageNewer      = "image-newer"       // an image has newer content than its instances
 	CodeImageSource     = "image-source"      // the servers don't fetch from a tenant's URL

@@ -81,3 +81,13 @@ func (a Access) ProbeBucket(ctx context.Context, url string) (waste string, err 
 	}
 	return "", nil
 }
+
+// SurvivesTheft reports whether a bucket would keep backups that somebody with its key tries to destroy. A simulated
+// one does.
+func (a Access) SurvivesTheft(ctx context.Context, url string) (bool, error) {
+	s, err := a.OpenBucket(url)
+	if bucket, ok := s.(bucketStore); ok {
+		return bucket.SurvivesTheft(ctx)
+	}
+	return err == nil, err
+}

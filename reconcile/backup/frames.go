@@ -50,7 +50,8 @@ type frame struct {
 func (z *frameWriter) Write(p []byte) (done int, err error) {
 	for done < len(p) && err == nil {
 		if z.filling == nil {
-			if z.filling, err = z.idleFrame(); err != nil {
+			z.filling, err = z.idleFrame()
+			if err != nil {
 				break
 			}
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -63,6 +64,32 @@ func StaleMarks(st state.State, b *state.Backup) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// LiveMarks returns the marks that the next backups of a guest and of its volumes may need.
+func LiveMarks(st state.State, in *state.Instance) (marks []string) {
+	uuids := []string{in.UUID}
+	for _, d := range in.AttachedVolumes() {
+		uuids = append(uuids, d.Volume.UUID)
+	}
+	for _, uuid := range uuids {
+		if all := st.BackupsOf(uuid); len(all) > 0 {
+			marks = append(marks, hypervisor.MarkPrefix+all[0].ID)
+		}
+		if u, ok := st.Unfinished.Get(uuid); ok {
+			for _, d := range u.Disks {
+				for _, id := range d.Bitmaps() {
+					marks = append(marks, hypervisor.MarkPrefix+id)
+				}
+			}
+		}
+	}
+	for _, op := range st.Running() {
+		if op.IsStoring() && slices.Contains(uuids, op.Backup.Released.UUID()) {
+			marks = append(marks, hypervisor.MarkPrefix+op.Backup.Released.ID)
+		}
+	}
+	return marks
 }
 
 // IsAlwaysFull reports whether a subject's last few backups are full ones, as are those of a raw disk whose guest is

@@ -11,9 +11,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// PlainFile returns the name of the file that a host writes for a backup's n-th disk: a qcow2 file whose clusters are
+// PlainFile returns the name of the file that a host writes for a part of a disk: a qcow2 file whose clusters are
 // compressed one by one.
-func PlainFile(id string, n int) string { return prefix + state.DiskStem(id, n) + plainEnding }
+func PlainFile(stem string) string { return prefix + stem + plainEnding }
 
 // Checksummer is a Store that can have a file read where it lies.
 type Checksummer interface {

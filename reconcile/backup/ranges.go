@@ -68,7 +68,8 @@ type fetcher struct {
 
 func (f *fetcher) fetch(offset, length int64) error {
 	f.held.Reset()
-	if f.start, f.err = offset, f.file.Get(f.ctx, offset, length, &f.held); f.err != nil {
+	f.start, f.err = offset, f.file.Get(f.ctx, offset, length, &f.held)
+	if f.err != nil {
 		f.held.Reset()
 	}
 	return f.err

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -36,6 +37,12 @@ type runHead struct {
 
 // SumsFile returns the name of the list of a part.
 func SumsFile(p state.BackupPart) string { return prefix + p.Stem + sumsEnding }
+
+// HasNoClusters reports whether the lists of parts say that those neither have nor zero any cluster.
+func HasNoClusters(parts []state.BackupPart) bool {
+	empty := fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(sumsMagic)))
+	return !slices.ContainsFunc(parts, func(p state.BackupPart) bool { return p.Sums != empty })
+}
 
 // ErrNoRoomForSums means that the controller can't keep checksums in a temporary file. They take 256 MiB for each TiB.
 var ErrNoRoomForSums = errors.New("the controller's folder for temporary files can't hold the checksums")

@@ -29,7 +29,8 @@ type Readout struct {
 	// Begin gets the size of the disk, before the first Write. goesOn says that the data before Bookmark is left out.
 	// at is the instant of a temporary copy that an earlier download has made, or zero.
 	Begin func(bytes int64, goesOn bool, at time.Time) error
-	// Reached gets a bookmark from time to time, once Write has got all data before it.
+	// Reached gets a bookmark from time to time, once Write has got all data before it. It gets "" if that
+	// data has turned out damaged.
 	Reached func(bookmark string) error
 	// Write gets the data in no particular order, and must not keep p. What it doesn't get is zeros. Nothing can be
 	// trusted unless the whole download succeeds.

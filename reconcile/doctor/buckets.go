@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"context"
+	"slices"
 
 	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // checkBuckets tries each bucket from this controller.
@@ -13,7 +15,7 @@ func (c *checker) checkBuckets(ctx context.Context) []planner.Check {
 	if c.ProbeBucket == nil {
 		return nil
 	}
-	checks := make([]planner.Check, len(c.Spec.Buckets))
+	checks := make([][]planner.Check, len(c.Spec.Buckets))
 	loop.Parallel(len(checks), c.Parallel, func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, 4*c.Timeout)
 		defer cancel()
@@ -31,7 +33,25 @@ func (c *checker) checkBuckets(ctx context.Context) []planner.Check {
 		default:
 			check.Status, check.Detail = planner.CheckOK, "a test file was written, read and deleted"
 		}
-		checks[i] = check
+		checks[i] = []planner.Check{check}
+		if check.Status != planner.CheckFailed {
+			checks[i] = append(checks[i], c.checkTheft(ctx, &c.Spec.Buckets[i]))
+		}
 	})
-	return checks
+	return slices.Concat(checks...)
+}
+
+// checkTheft finds out whether a bucket's backups would survive the theft of its key.
+func (c *checker) checkTheft(ctx context.Context, b *spec.Bucket) planner.Check {
+	check := planner.Check{Host: "controller", Name: string(b.Address) + " key", Status: planner.CheckWarning}
+	switch survives, err := c.SurvivesTheft(ctx, b); {
+	case err != nil:
+		check.Detail = "it is unknown whether the backups would survive a stolen key: " + err.Error()
+	case survives:
+		check.Status, check.Detail = planner.CheckOK, "it can't destroy a new file, so the backups would survive its theft"
+	default:
+		check.Detail = "whoever steals it can destroy all backups in the bucket"
+		check.Fix = "give the bucket object lock with a default retention, or versioning and a key without s3:DeleteObjectVersion"
+	}
+	return check
 }

@@ -43,7 +43,8 @@ type Request struct {
 	Blocklist hypervisor.Blocklist // if nil, it isn't checked
 	CephLogin func(ctx context.Context, pool string) (hypervisor.CephLogin, error)
 
-	ProbeBucket func(context.Context, *spec.Bucket) (waste string, err error) // if nil, buckets aren't checked
+	ProbeBucket   func(context.Context, *spec.Bucket) (waste string, err error) // if nil, buckets aren't checked
+	SurvivesTheft func(context.Context, *spec.Bucket) (bool, error)             // goes with ProbeBucket
 
 	Members Members // nil without a server
 	// CheckFolder returns why this machine can't back something up to its folder, or "". Only Answer needs it.

@@ -28,6 +28,8 @@ type DiskStream struct {
 	Save func(part Part, write func(io.Writer) error) error
 	// Summed, unless it is nil, gets the checksum of each cluster that the file has or zeroes, while that is written.
 	Summed func(cluster int64, sum ClusterSum)
+	// Refines has Compare called for the changes that a mark tells too, because that may name far more.
+	Refines bool
 	// Compare, unless it is nil, is called if no mark has the changes of some of the disk, with the bytes of data there.
 	// It returns what to compare those with, or nil for a full copy of the whole disk.
 	Compare func(length int64) *Comparison

@@ -45,6 +45,8 @@ type Merger interface {
 	// OpenCopies returns the disk that such files make up. It reads only what it is asked for, and isn't safe for
 	// concurrent use.
 	OpenCopies(bytes int64, copies []OpenCopy) io.ReaderAt
+	// SumCopies is Ranges.SumRange for such a disk.
+	SumCopies(bytes int64, copies []OpenCopy, s Summed) ([]PieceSum, error)
 }
 
 // Host is one hypervisor host.

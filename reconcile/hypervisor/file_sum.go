@@ -49,7 +49,8 @@ func (s *Summer) Cursor() Cursor {
 // Summer returns one that goes on with the byte at the cursor. Unless that is the first, its FileSum has no Header.
 func (c Cursor) Summer() (*Summer, error) {
 	s := NewSummer()
-	if s.file.Bytes = c.Offset; c.Offset == 0 {
+	s.file.Bytes = c.Offset
+	if c.Offset == 0 {
 		return s, nil
 	}
 	s.file.Header = make([]byte, PieceSector)

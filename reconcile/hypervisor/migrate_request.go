@@ -18,6 +18,9 @@ type MigrateRequest struct {
 	PostCopy       bool  // allow a later switch to post-copy by HurryMigration
 	NICs           []NIC // as plugged at the destination; nil: unchanged
 
+	// KeptMarks are the marks that the copies of qcow2 disks get. The disks lose all others, even if the migration fails.
+	KeptMarks []string
+
 	// Name is set for a guest that OpenStack Nova made. It gets this name, and loses what ties it to its host.
 	Name string
 

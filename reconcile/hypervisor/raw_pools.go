@@ -56,6 +56,11 @@ type VolumeCopy struct {
 	To Content
 	// Bytes is the size of From's disk. Unless it is 0, that much of the copy is compared with From afterwards.
 	Bytes int64
+	// Onto, unless it is empty, lays the qcow2 files over what To has, and compares only this range. The call may be
+	// repeated.
+	Onto Range
+	// MayWrite, unless it is nil, is asked once the host has To open, and before it writes.
+	MayWrite func() error
 	// Compress makes To the compressed twin of From. Both are qcow2 files, and To lacks the blocks that From lacks.
 	Compress bool
 	// Full says that a file to compress is a full copy, in which a missing block and one of zeros mean the same.

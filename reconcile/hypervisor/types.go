@@ -332,8 +332,18 @@ type NIC struct {
 	Slot   int         `json:"slot,omitempty"`   // see spec.NIC; a slot exists from the domain's next start
 
 	// GuestMulticast makes a macvtap pass the multicast groups that the guest joins.
-	GuestMulticast bool `json:"guest_multicast,omitempty"`
+	GuestMulticast bool      `json:"guest_multicast,omitempty"`
+	Link           LinkState `json:"link,omitempty"`
 }
+
+// LinkState is that of a NIC's cable. The zero value leaves it as it is, and a new NIC has a link.
+type LinkState string
+
+// The states of a link.
+const (
+	LinkUp   LinkState = "up"
+	LinkDown LinkState = "down"
+)
 
 // Plug returns what the NIC is connected to.
 func (n NIC) Plug() NICSource { return NICSource{Kind: n.Kind, Source: n.Source, Mode: n.Mode} }

@@ -20,6 +20,8 @@ func backupSequences() []Sequence {
 		{state.SnapshotOrBackup, state.MakeBackup, !ontoReplica, backupSteps(), Rules{Binding: binds("backup")}},
 		{state.TendBackups, state.VerifyBackups, !ontoReplica, verifyBackupSteps(), Rules{SkipsFirmware: true}},
 		{state.TendBackups, state.DiscardBackups, !ontoReplica, discardBackupSteps(), discarding},
+		{state.TendBackups, state.HoldBackups, !ontoReplica, holdBackupSteps(), Rules{SkipsFirmware: true}},
+		{state.TendBackups, state.ReleaseBackups, !ontoReplica, releaseBackupSteps(), Rules{SkipsFirmware: true}},
 		{state.TendBackups, state.ScanBackups, !ontoReplica, scanBackupSteps(), Rules{SkipsFirmware: true}},
 	}
 }
@@ -90,6 +92,7 @@ func attemptBackup(ctx context.Context, r *Runner) error {
 	if err := r.tender().CheckMounted(ctx, r.backupStore(), r.journal().Subject()); err != nil {
 		return err
 	}
+	r.walked = nil
 	b, err := r.describeBackup(ctx)
 	if err != nil {
 		return err
@@ -117,9 +120,14 @@ func attemptBackup(ctx context.Context, r *Runner) error {
 	if r.journal().Subject().Found != nil {
 		m.Document = r.inst.Found.Document
 	}
-	if err := r.saveDisks(ctx, store, &b, parent, token); err != nil {
+	idle, err := r.findIdleDisks(ctx, &b)
+	if err == nil {
+		err = r.saveDisks(ctx, store, &b, parent, token)
+	}
+	if err != nil {
 		return err
 	}
+	b.Unchanged = idle.areAll(&b)
 	b.Checked = time.Now().UTC()
 	m.Backup = b
 	if err := backup.WriteManifest(ctx, store, m); err != nil {
@@ -144,7 +152,7 @@ func deleteBackupAttempts(ctx context.Context, r *Runner) error {
 			failed = append(failed, r.backupID(token))
 		}
 	}
-	r.dropMarks(ctx, slices.DeleteFunc(slices.Clone(failed), r.unfinished().Needs))
+	r.dropMarks(ctx, slices.DeleteFunc(slices.Concat(failed, r.walkIDs()), r.unfinished().Needs))
 	for _, id := range slices.DeleteFunc(failed, r.hasTrashedFile) {
 		if err := r.deleteAttempt(ctx, id); err != nil {
 			r.warn("files of the unfinished backup " + id + " may be left: " + err.Error())
@@ -169,17 +177,16 @@ func (r *Runner) deleteAttempt(ctx context.Context, id string) error {
 }
 
 // hasTrashedFile reports whether the trash has a file that a host was compressing for a backup. The host may still be
-// writing it, and such a backup has no other files in its store.
+// writing it, and the record has all other files of such a backup.
 func (r *Runner) hasTrashedFile(id string) bool {
-	if !r.isCommitted(journal.StepPacking + id) {
-		return false
+	stems := r.journal().StepsWith(journal.StepPackingPart + id + " ")
+	for n := 0; r.isCommitted(journal.StepPacking+id) && n < len(r.journal().Subject().BackedUpDisks()); n++ {
+		stems = append(stems, state.DiskStem(id, n))
 	}
-	for n := range r.journal().Subject().BackedUpDisks() {
-		if at := r.journal().PlainRef(id, n); r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(stems, func(stem string) bool {
+		at := r.journal().PlainRef(id, stem)
+		return r.env.Record.State().HasInTrash(at.Host, at.RecordedPool(), at.Path())
+	})
 }
 
 func cleanAfterBackup(ctx context.Context, r *Runner) error {

@@ -14,6 +14,7 @@ func (r *Runner) describeBackup(ctx context.Context) (state.Backup, error) {
 	if err := r.describeSubject(ctx, &b); err != nil {
 		return b, err
 	}
+	b.Asked = r.op.Backup.Asked
 	r.describeStanding(&b.Guest)
 	for _, one := range r.journal().Subject().BackedUpDisks() {
 		bytes, err := r.measureDisk(ctx, one.Disk)

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -64,6 +65,7 @@ func (r *Runner) diskCopy(b, parent *state.Backup, n int) hypervisor.DiskCopy {
 	if base, ok := b.BaseOf(n, parent); ok && b.SharesMarksWith(n, base) {
 		c.Since = hypervisor.MarkPrefix + parent.ID
 	}
+	c.Since = cmp.Or(r.walked[c.Path], c.Since)
 	return c
 }
 

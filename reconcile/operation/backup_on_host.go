@@ -35,24 +35,18 @@ func (s hostStore) Checksum(ctx context.Context, name string) (hypervisor.FileSu
 	return s.r.transfers().Checksum(ctx, s.pool.Sibling(name))
 }
 
-// packScratch has the host compress the temporary files into the files of the backup.
+// packScratch has the host compress the temporary files of the disks without parts into the files of the backup.
 func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string) error {
 	if err := r.commitStep(ctx, journal.StepPacking+b.ID); err != nil {
 		return err
 	}
 	for n := range b.Disks {
 		d, from := &b.Disks[n], r.journal().ScratchRef(token, n)
-		to := r.journal().PlainRef(b.ID, n)
-		err := r.createEmpty(ctx, to, disk.CopyFormat, d.Bytes)
-		if err == nil {
-			err = r.packFile(ctx, from, to, d)
+		if len(d.Parts) > 0 {
+			continue
 		}
-		if err == nil {
-			var read state.DiskImage
-			read, err = r.verifyCopy(ctx, to, state.Disk{Role: d.Name, Bytes: d.Bytes}, transfer.Pieces)
-			d.Digest, d.FileBytes, d.StoredBytes = read.Digest, read.FileBytes, read.FileBytes
-		}
-		if err == nil {
+		p, err := r.packPart(ctx, b, n, from, state.DiskStem(b.ID, n), !d.Incremental)
+		if b.SetParts(n, []state.BackupPart{p}); err == nil {
 			err = r.deleteFile(ctx, from) // The next disk may need its room.
 		}
 		if err != nil {
@@ -62,9 +56,24 @@ func (r *Runner) packScratch(ctx context.Context, b *state.Backup, token string)
 	return r.commitStep(ctx, journal.StepPacked+b.ID)
 }
 
+// packPart makes and verifies the plain file with a stem, from a temporary copy of the n-th disk or of some of it.
+func (r *Runner) packPart(
+	ctx context.Context, b *state.Backup, n int, from disk.Ref, stem string, isFull bool,
+) (p state.BackupPart, err error) {
+	d, to := b.Disks[n], r.journal().PlainRef(b.ID, stem)
+	if err = r.createEmpty(ctx, to, disk.CopyFormat, d.Bytes); err == nil {
+		err = r.packFile(ctx, from, to, d, isFull)
+	}
+	if err != nil {
+		return p, err
+	}
+	read, err := r.verifyCopy(ctx, to, state.Disk{Role: d.Name, Bytes: d.Bytes}, transfer.Pieces)
+	return state.BackupPart{Stem: stem, End: d.Bytes, Digest: read.Digest, FileBytes: read.FileBytes, StoredBytes: read.FileBytes}, err
+}
+
 // packFile compresses one file. Nobody knows beforehand how long the result is, and guests may write to the same file
 // system. So the pool is watched, and the copy ends before it is full.
-func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.BackupDisk) error {
+func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d state.BackupDisk, isFull bool) error {
 	h, err := r.storageHostFor(ctx, to.Host, to.Pool)
 	if err != nil {
 		return err
@@ -75,33 +84,38 @@ func (r *Runner) packFile(ctx context.Context, from, to disk.Ref, d *state.Backu
 	}
 	room.Reserve = min(room.Reserve, room.Free/4)
 	return r.whileRoomLasts(ctx, h, []hostwork.Room{room}, false, func(ctx context.Context) error {
-		return r.transfers().Compress(ctx, from, to, d.Name, d.Bytes, !d.Incremental)
+		return r.transfers().Compress(ctx, from, to, d.Name, d.Bytes, isFull)
 	})
 }
 
 // saveDisks puts the disks into the store, verifies their files, and completes b.
 func (r *Runner) saveDisks(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
-	route, rooms, err := r.findBackupRoute(ctx, b, parent)
-	switch {
-	case err != nil:
-	case route == routeStream:
-		err = r.streamBackup(ctx, store, b, parent, token)
-	default:
-		err = r.copyToScratch(ctx, rooms, b, parent, token)
+	w := r.newPartWriter(store, b, parent)
+	defer w.dropEarlier()
+	if err := w.walkDisks(ctx, token); err != nil {
+		return err
+	}
+	route, rooms, err := r.findBackupRoute(ctx, w)
+	if err != nil {
+		return err
+	} else if route == routeStream {
+		return r.streamBackup(ctx, w, token)
+	}
+	if err = r.copyToScratch(ctx, rooms, w, token); err == nil {
+		err = w.packLastParts(ctx, token)
 	}
 	if err == nil {
 		err = r.releaseGuest(ctx, b)
 	}
-	if err != nil || route == routeStream {
+	if err != nil {
 		return err
 	}
 	return r.packScratch(ctx, b, token)
 }
 
 // copyToScratch copies the disks into new temporary files, and notes in b how. It ends before one of the rooms is full.
-func (r *Runner) copyToScratch(
-	ctx context.Context, rooms []hostwork.Room, b, parent *state.Backup, token string,
-) error {
+func (r *Runner) copyToScratch(ctx context.Context, rooms []hostwork.Room, w *partWriter, token string) error {
+	b, parent := w.b, w.parent
 	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err == nil {
 		err = r.commitStep(ctx, journal.StepBeside+token)
@@ -124,6 +138,14 @@ func (r *Runner) copyToScratch(
 	return r.whileRoomLasts(ctx, h, rooms, b.Running, func(ctx context.Context) error {
 		b.At = time.Now().UTC()
 		done, err := h.BackUpDisks(ctx, r.diskOwner(), copies, hypervisor.MarkPrefix+b.ID, progress)
+		for n := 0; n < len(w.disks) && err == nil; n++ {
+			if w.disks[n].AsOf == "" {
+				continue
+			} else if !done.Incremental[n] {
+				err = fmt.Errorf("%w: the bitmap of %s was lost during the backup", hypervisor.ErrAborted, b.Disks[n].Name)
+			}
+			done.Incremental[n] = false // It adds to its own parts.
+		}
 		if err == nil {
 			r.noteCopied(b, parent, done)
 		}

@@ -43,7 +43,7 @@ func (r *Runner) newPartWriter(store backup.Store, b, parent *state.Backup) *par
 func (w *partWriter) attach(ctx context.Context, n int, s *hypervisor.DiskStream) {
 	s.Splits = w.r.env.Record.State().TakesBackupParts()
 	s.Save = func(p hypervisor.Part, write func(io.Writer) error) error { return w.save(ctx, n, p, write) }
-	s.Summed = w.list.Add
+	s.Summed, s.Refines = w.list.Add, w.r.walked[s.Path] != "" && w.disks[n].AsOf == ""
 	s.Compare = func(length int64) *hypervisor.Comparison { return w.compare(ctx, n, length) }
 	d := w.disks[n]
 	if d.AsOf == "" {
@@ -80,7 +80,7 @@ func (w *partWriter) save(ctx context.Context, n int, p hypervisor.Part, write f
 	if err := w.readBack.Wait(); err != nil {
 		return err
 	}
-	d.Reached, d.AsOf = p.End, w.b.ID
+	d.Reached, d.AsOf, d.Latest = p.End, w.b.ID, ""
 	isVeryLast := isLast && n == len(w.disks)-1
 	if w.r.unfinished() != nil || !isLast || p.Length >= hypervisor.LeastStride/2 && !isVeryLast {
 		if err := w.record(ctx, stem); err != nil {
@@ -104,7 +104,8 @@ func (w *partWriter) begin(n int, adds bool) {
 	} else {
 		d.Disk.Parts = nil
 	}
-	if now.Disks = slices.Clone(now.Disks); isIncremental {
+	now.Disks = slices.Clone(now.Disks)
+	if isIncremental {
 		now.AddTo(n, w.parent)
 	}
 	now.Disks[n].Parts = d.Disk.Parts
@@ -127,7 +128,8 @@ func (w *partWriter) put(
 	readBack, err = backup.PutDisk(ctx, w.store, &f, func(to io.Writer) error {
 		return write(io.MultiWriter(backup.Pace(ctx, to, r.backupBandwidth), progress))
 	})
-	if w.written += p.Length; err == nil && f.FileBytes != p.Length {
+	w.written += p.Length
+	if err == nil && f.FileBytes != p.Length {
 		err = fmt.Errorf("%d of the %d bytes of %s have arrived", f.FileBytes, p.Length, d.Name)
 	}
 	if err == nil {
@@ -150,10 +152,15 @@ func (w *partWriter) record(ctx context.Context, unread string) error {
 		u = &state.UnfinishedBackup{UUID: w.b.UUID, Store: w.b.Store}
 	}
 	u = u.Keeping(slices.DeleteFunc(slices.Clone(w.disks), func(d state.UnfinishedDisk) bool { return d.AsOf == "" }))
-	if u.ID != w.b.ID {
-		u.Attempts = append(slices.Clip(u.Attempts), w.b.ID)
+	for _, d := range u.Disks {
+		for _, id := range d.Bitmaps() {
+			if !slices.Contains(u.Attempts, id) {
+				u.Attempts = append(slices.Clip(u.Attempts), id)
+			}
+		}
 	}
-	if u.ID, u.Instance, u.At, u.Unread = w.b.ID, w.b.Instance, w.b.At, unread; w.parent != nil {
+	u.ID, u.Instance, u.At, u.Unread = w.b.ID, w.b.Instance, w.b.At, unread
+	if w.parent != nil {
 		u.Parent = w.parent.ID
 	}
 	// An abort may end ctx. A commit that it interrupted could take effect after the undo has deleted the file.
@@ -162,17 +169,35 @@ func (w *partWriter) record(ctx context.Context, unread string) error {
 
 // compare returns the comparison of the n-th disk with what the store has of it, or nil unless all its lists are intact.
 func (w *partWriter) compare(ctx context.Context, n int, length int64) *hypervisor.Comparison {
+	until, ok := w.readLists(ctx, n)
+	if !ok {
+		return nil
+	}
+	d := &w.b.Disks[n]
+	d.Compared = until == 0
+	progress := &progressWriter{total: length, progress: w.r.reporter().TransferProgress("comparing " + d.Name)}
+	return &hypervisor.Comparison{Sums: w.earlier, Until: until, Read: backup.Pace(ctx, progress, w.r.backupBandwidth)}
+}
+
+// filesOfParent returns the files of the parent's chain that the n-th disk can add to, the newest first, or none.
+func (w *partWriter) filesOfParent(n int) []backupFile {
+	base, ok := w.b.BaseOf(n, w.parent)
+	if !ok {
+		return nil
+	}
+	chain, _ := w.r.env.Record.State().Chain(w.parent)
+	files, _ := filesOf(chain, base) // After an error there are none.
+	return files
+}
+
+// readLists sets earlier to what the store has of the n-th disk. until is as in hypervisor.Comparison.
+func (w *partWriter) readLists(ctx context.Context, n int) (until int64, ok bool) {
 	d, begun := &w.b.Disks[n], w.disks[n]
 	parts, until := begun.Disk.Parts, begun.Extent()
 	if begun.AsOf == "" || begun.Disk.Incremental {
-		base, ok := w.b.BaseOf(n, w.parent)
-		if !ok {
-			return nil
-		}
-		chain, _ := w.r.env.Record.State().Chain(w.parent)
-		files, err := filesOf(chain, base)
-		if err != nil {
-			return nil
+		files := w.filesOfParent(n)
+		if len(files) == 0 {
+			return 0, false
 		}
 		for _, f := range files {
 			parts = slices.Insert(slices.Clip(parts), 0, f.BackupPart)
@@ -180,17 +205,13 @@ func (w *partWriter) compare(ctx context.Context, n int, length int64) *hypervis
 		until = 0
 	}
 	if slices.ContainsFunc(parts, func(p state.BackupPart) bool { return p.Sums == "" }) {
-		return nil
+		return 0, false
 	}
-	if err := w.mergeLists(ctx, parts, d.Bytes); err != nil {
-		if ctx.Err() == nil {
-			w.r.warn(d.Name + " can't be compared with the backup before, and is copied in full: " + err.Error())
-		}
-		return nil
+	err := w.mergeLists(ctx, parts, d.Bytes)
+	if err != nil && ctx.Err() == nil {
+		w.r.warn(d.Name + " can't be compared with the backup before, and is copied in full: " + err.Error())
 	}
-	d.Compared = until == 0
-	progress := &progressWriter{total: length, progress: w.r.reporter().TransferProgress("comparing " + d.Name)}
-	return &hypervisor.Comparison{Sums: w.earlier, Until: until, Read: backup.Pace(ctx, progress, w.r.backupBandwidth)}
+	return until, err == nil
 }
 
 // mergeLists sets earlier from the lists of a disk's files, which begin with the oldest.

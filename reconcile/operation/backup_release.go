@@ -24,7 +24,7 @@ func (r *Runner) releaseGuest(ctx context.Context, b *state.Backup) error {
 			return err
 		}
 	}
-	r.dropMarks(ctx, backup.StaleMarks(r.env.Record.State(), b))
+	r.dropMarks(ctx, append(backup.StaleMarks(r.env.Record.State(), b), r.walkIDs()...))
 	r.saveFirmwareAtEnd(ctx)
 	// An abort may have ended ctx. A commit that it interrupted would pass for a lost leadership.
 	if err := r.commitStep(context.WithoutCancel(ctx), state.StepReadPrefix+b.ID); err != nil {

@@ -24,13 +24,15 @@ const (
 )
 
 // findBackupRoute checks the room for a backup, and returns its route and the pools to watch while the host copies.
-func (r *Runner) findBackupRoute(ctx context.Context, b, parent *state.Backup) (backupRoute, []hostwork.Room, error) {
-	if !r.staysOnHost() || r.unfinished() != nil {
+func (r *Runner) findBackupRoute(ctx context.Context, w *partWriter) (backupRoute, []hostwork.Room, error) {
+	b, parent := w.b, w.parent
+	isStreamed := func(d state.UnfinishedDisk) bool { return d.AsOf != "" && r.walked[d.Disk.Path] == "" }
+	if !r.staysOnHost() || slices.ContainsFunc(w.disks, isStreamed) {
 		return routeStream, nil, nil
 	}
 	rooms, fits, err := r.roomBesideDisks(ctx, b, parent)
 	if err == nil {
-		err = r.checkRoomInPool(ctx, parent != nil)
+		err = r.checkRoomInPool(ctx, parent != nil || len(r.walked) > 0)
 	}
 	if err != nil || fits {
 		return routeBeside, rooms, err
@@ -84,7 +86,7 @@ func (r *Runner) copiesFit(
 	var changes map[string]int64
 	// The increment of a raw disk leaves a job that goes on saving old blocks if the controller dies. So does a stream,
 	// unless it reads snapshots. That one is the safer way then.
-	if parent != nil && r.streamStep(b) != journal.StepStreamSnapshots {
+	if (parent != nil || len(r.walked) > 0) && r.streamStep(b) != journal.StepStreamSnapshots {
 		if changes, err = h.MeasureChanges(ctx, r.diskOwner(), copies); err != nil {
 			return false, err
 		}

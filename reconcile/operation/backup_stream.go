@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hostwork"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -17,11 +16,11 @@ import (
 
 // streamBackup compresses the disks into the store as they arrive, and completes b. It reads the last file back once the
 // host has let the disks go.
-func (r *Runner) streamBackup(ctx context.Context, store backup.Store, b, parent *state.Backup, token string) error {
+func (r *Runner) streamBackup(ctx context.Context, parts *partWriter, token string) error {
+	b, parent := parts.b, parts.parent
 	_, err := timed.UntilAborted(ctx, func(ctx context.Context) (struct{}, error) {
 		ctx, cancel := context.WithCancel(ctx)
-		parts := r.newPartWriter(store, b, parent)
-		defer func() { cancel(); _ = parts.readBack.Wait(); parts.dropEarlier() }()
+		defer func() { cancel(); _ = parts.readBack.Wait() }()
 		err := r.streamDisks(ctx, b, parent, token, parts)
 		if err == nil {
 			err = r.releaseGuest(ctx, b)

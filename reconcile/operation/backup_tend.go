@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/backup"
@@ -33,6 +34,19 @@ func discardBackupSteps() []Step {
 	return []Step{{Name: "discard",
 		Does: "Delete the files of the backups, the newest first. Those of another fleet are only forgotten.",
 		Do:   func(ctx context.Context, r *Runner) error { return r.tender().Discard(ctx, r.op.Backup.IDs) }}}
+}
+
+func holdBackupSteps() []Step {
+	return []Step{{Name: "hold", Does: "Record the holds of the backups, and write a file for each beside the backup.",
+		Do: func(ctx context.Context, r *Runner) error {
+			hold := &state.BackupHold{Note: r.op.Backup.Note, By: r.op.Backup.By, Since: r.op.Approved}
+			return r.tender().Hold(ctx, r.op.Backup.IDs, hold)
+		}}}
+}
+
+func releaseBackupSteps() []Step {
+	return []Step{{Name: "release", Does: "Delete the files of the holds, and record that they have ended.",
+		Do: func(ctx context.Context, r *Runner) error { return r.tender().Release(ctx, r.op.Backup.IDs) }}}
 }
 
 func pruneBackups(ctx context.Context, r *Runner) error {
@@ -143,26 +157,45 @@ func (r *Runner) tender() *tend.Tender {
 }
 
 // stepPruningPrefix, followed by an ID, is committed once the files of that backup were seen in their store.
-const stepPruningPrefix = "pruning "
+// stepSparedPrefix takes that back.
+const (
+	stepPruningPrefix = "pruning "
+	stepSparedPrefix  = "spared "
+)
 
 // tending implements the interfaces of package tend for an operation.
 type tending struct{ r *Runner }
 
-func (t tending) State() state.State       { return t.r.env.Record.State() }
-func (t tending) CheckLeader() error       { return t.r.base.CheckLeader() }
-func (t tending) IsPruning(id string) bool { return t.r.isCommitted(stepPruningPrefix + id) }
-func (t tending) Bandwidth() int64         { return t.r.backupBandwidth() }
-func (t tending) Warn(message string)      { t.r.warn(message) }
+func (t tending) State() state.State { return t.r.env.Record.State() }
+func (t tending) CheckLeader() error { return t.r.base.CheckLeader() }
+func (t tending) IsPruning(id string) bool {
+	return t.r.isCommitted(stepPruningPrefix+id) && !t.r.isCommitted(stepSparedPrefix+id)
+}
 
-// MarkPruning fails if a restore of the backup was approved after the pruning began.
+func (t tending) Bandwidth() int64    { return t.r.backupBandwidth() }
+func (t tending) Warn(message string) { t.r.warn(message) }
+
+func (t tending) IsBeingPruned(id string) bool {
+	return slices.ContainsFunc(t.State().Running(), func(op *state.Operation) bool {
+		return slices.Contains(op.Steps, stepPruningPrefix+id) && !slices.Contains(op.Steps, stepSparedPrefix+id)
+	})
+}
+
+// MarkPruning fails if a restore or a hold of the backup was approved after the pruning began.
 func (t tending) MarkPruning(ctx context.Context, id string) error {
+	if t.r.isCommitted(stepSparedPrefix + id) {
+		return errors.New("another operation has used it")
+	}
 	if err := t.r.commitStep(ctx, stepPruningPrefix+id); err != nil {
 		return err
 	}
 	for op := range t.State().Open() {
 		if op.Backup != nil && slices.Contains(op.Backup.IDs, id) {
-			return fmt.Errorf("operation %s uses it", op.ID)
+			return errors.Join(fmt.Errorf("operation %s uses it", op.ID), t.r.commitStep(ctx, stepSparedPrefix+id))
 		}
+	}
+	if t.State().HeldAmong([]string{id}) != nil && !mutant.IgnoreHold {
+		return errors.Join(errors.New("it is held"), t.r.commitStep(ctx, stepSparedPrefix+id))
 	}
 	return nil
 }

@@ -197,7 +197,13 @@ func (r *Runner) imageProperties(inst *state.Instance) map[string]string {
 
 // nics returns the interfaces of inst with the bridges or networks that they use on a host.
 func (r *Runner) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC, error) {
-	return NICsOf(r.desired, inst, host)
+	nics, err := NICsOf(r.desired, inst, host)
+	for i := range nics {
+		if r.changesLink(nics[i].MAC) {
+			nics[i].Link = cmp.Or(nics[i].Link, hypervisor.LinkUp)
+		}
+	}
+	return nics, err
 }
 
 // NICsOf returns the NICs that an instance's domain gets on a host, with their filters.
@@ -230,6 +236,9 @@ func NICsOf(desired *state.Desired, inst *state.Instance, host spec.Address) ([]
 			MAC: n.MAC, Kind: kind, Source: source, Model: n.Model, MTU: network.MTU, Filter: filter,
 			Mode: network.Mode(), VLAN: n.Tag(), GuestMulticast: network.NeedsGuestMulticast(), Slot: n.Slot,
 		})
+		if n.Disconnected {
+			nics[len(nics)-1].Link = hypervisor.LinkDown
+		}
 	}
 	return nics, nil
 }

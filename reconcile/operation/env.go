@@ -62,7 +62,8 @@ type Env struct {
 	Images  Images
 	Writers Writers
 	Shares  *sharedpool.Guard
-	Judge   Judge // see package recovery
+	Merger  hypervisor.Merger // may be nil
+	Judge   Judge             // see package recovery
 	// Backups are the folders of this process that may keep backups.
 	Backups  backup.Folders
 	Unseal   func(spec.Secret) (string, error) // opens the keys of backup stores

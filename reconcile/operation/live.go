@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -318,7 +319,10 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
 		Address: r.route.Address, Via: r.route.Via, Encrypted: r.route.Encrypted,
-		Pinning: r.destPinning(&moved),
+		Pinning: r.destPinning(&moved), KeptMarks: backup.LiveMarks(r.env.Record.State(), r.inst),
+	}
+	if replica := r.env.Record.State().ReplicaOf(r.inst); replica != nil && replica.Copy != nil && !r.op.OntoReplica {
+		req.KeptMarks = append(req.KeptMarks, replica.Copy.Mark)
 	}
 	if r.inst.LeavesNova(r.op.Kind) {
 		req.Name = moved.Domain

@@ -122,7 +122,7 @@ func (r *Runner) chooseBases(ctx context.Context) error {
 	}
 	c := r.copyAtDest()
 	hasLayer := func(d state.ReplicaDisk) bool { return d.Layer != "" }
-	if !c.Covers(r.inst) || c.IsInDoubt() || slices.ContainsFunc(c.Disks, hasLayer) {
+	if !c.Covers(r.inst.ReplicatedDisks()) || c.IsInDoubt() || slices.ContainsFunc(c.Disks, hasLayer) {
 		return fmt.Errorf("%w: the replica of %s has changed; plan again", ErrInvalid, r.inst.Address)
 	}
 	for _, d := range r.inst.ReplicatedDisks() {

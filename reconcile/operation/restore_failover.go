@@ -33,7 +33,7 @@ func (r *Runner) takeBases(ctx context.Context) error {
 	}
 	for _, d := range r.inst.ReplicatedDisks() {
 		base := settled.CopyOf(r.inst, d)
-		if base == nil { // The operation's Doubt says so, and the disk is made empty.
+		if base == nil { // The plan says so, and the disk is made empty.
 			continue
 		}
 		if err := r.growTo(ctx, disk.At(r.op.To, base.Pool, base.Base), d.Disk); err != nil {

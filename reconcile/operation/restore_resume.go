@@ -12,7 +12,8 @@ import (
 func (r *Runner) findLoaded(ctx context.Context) ([]journal.File, error) {
 	r.goesOnLoading = false
 	files := r.journal().FilesWhere(func(f journal.File) bool { return f.Latest && r.transfers().IsResumable(f.Ref) })
-	if slices.ContainsFunc(files, func(f journal.File) bool { return f.Stage > journal.Intended }) {
+	spoiled := r.journal().FilesWhere(func(f journal.File) bool { return f.Latest && r.transfers().IsSpoiled(f.Ref) })
+	if len(spoiled) > 0 || slices.ContainsFunc(files, func(f journal.File) bool { return f.Stage > journal.Intended }) {
 		return nil, nil
 	}
 	for _, f := range files {

@@ -32,7 +32,8 @@ func (r *Runner) restoreDisk(
 		}
 	} else {
 		req.From, err = r.backupSource(ctx, chain, one.From, at)
-		if req.Resumable = true; err == nil {
+		req.Resumable = true
+		if err == nil {
 			err = r.transfers().Run(ctx, req)
 		}
 	}
@@ -215,9 +216,9 @@ func (r *Runner) backupSource(
 		stores[i] = opened[where]
 		from.Stored = append(from.Stored, f.in(stores[i]))
 	}
-	from.Verify = func(ctx context.Context) error {
-		for i, f := range files {
-			if err := backup.VerifyDisk(ctx, stores[i], f.DiskFile); err != nil {
+	from.Verify = func(ctx context.Context, first, end int) error {
+		for i, f := range files[first:end] {
+			if err := backup.VerifyDisk(ctx, stores[first+i], f.DiskFile); err != nil {
 				return f.blame(err)
 			}
 		}

@@ -25,6 +25,10 @@ func rewireSteps() []Step {
 			"MAC. Fail if it doesn't in time.", Do: unplugOldNICs, Undo: plugOldNICs, Committed: true},
 		{Name: "plug", Does: "Hot-plug the new NICs. One that finds no free slot comes with the next start.",
 			Do: plugNewNICs, Undo: unplugNewNICs},
+		{Name: "link", Does: "Take the links of a running guest's NICs down or up, where the blocks have changed.",
+			Do: setLinks, Undo: asBeforeRewire(func(ctx context.Context, r *Runner) error {
+				return r.tolerateRefusal(setLinks(ctx, r))
+			})},
 		{Name: "config-drive", Does: "Rewrite the config drive in its place.", Do: updateConfigDrive,
 			Undo: asBeforeRewire(updateConfigDrive)},
 		{Name: "define", Does: "Replace the persistent definition and the network filters.", Is: hasGeneration,
@@ -127,6 +131,34 @@ func plugOldNICs(ctx context.Context, r *Runner) error {
 	return asBeforeRewire(func(ctx context.Context, before *Runner) error {
 		return r.tolerateRefusal(before.plugNICs(ctx, old))
 	})(ctx, r)
+}
+
+// changesLink reports whether the operation connects or disconnects the NIC with a MAC address.
+func (r *Runner) changesLink(mac string) bool {
+	if r.op.Action != state.Rewire {
+		return false
+	}
+	isDown := func(n state.NIC) bool { return n.MAC == mac && n.Disconnected }
+	recorded, err := r.recordedInstance()
+	return err == nil && slices.ContainsFunc(recorded.NICs, isDown) != slices.ContainsFunc(r.op.Build.NICs, isDown)
+}
+
+// setLinks fails if the host refuses. Somebody may rely on a guest being cut off.
+func setLinks(ctx context.Context, r *Runner) error {
+	if !slices.ContainsFunc(r.inst.NICs, func(n state.NIC) bool { return r.changesLink(n.MAC) }) {
+		return nil
+	}
+	d, err := r.requireDomain(ctx)
+	if err != nil || !d.Power.Active() {
+		return err
+	}
+	nics, err := r.nics(r.inst, r.inst.Host)
+	for _, nic := range nics {
+		if err == nil && r.changesLink(nic.MAC) && hasMAC(d, state.NIC{MAC: nic.MAC}) {
+			err = r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.PlugNIC(ctx, r.inst.UUID, nic) })
+		}
+	}
+	return err
 }
 
 // errKeepsNIC says that a guest didn't release a NIC in time.

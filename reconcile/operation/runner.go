@@ -33,8 +33,10 @@ type Runner struct {
 	resumed bool // an earlier run began the operation, so any step may have taken effect
 	// goesOnLoading says that a restore goes on with the files of an earlier try, so any of them may exist.
 	goesOnLoading bool
-	shutdownSent  bool // the guest was asked to shut down
-	watchesDisks  bool // reading the domain fails if it has other disks than recorded
+	// walked has the marks that the walks of a backup's latest attempt have completed, by the paths of the disks.
+	walked       map[string]string
+	shutdownSent bool // the guest was asked to shut down
+	watchesDisks bool // reading the domain fails if it has other disks than recorded
 	// hadDevicesOpen is set if this run has seen the guest run on its defined disks, and its host has answered since.
 	hadDevicesOpen bool
 

@@ -50,7 +50,7 @@ func (rd *round) comparisonTime() time.Time {
 // isDue reports whether the round should compare a range of a disk.
 func (rd *round) isDue(d roundDisk) bool {
 	switch {
-	case d.isFull:
+	case d.isFull, d.walk != nil:
 		return false
 	case rd.scheduler == nil:
 		return d.was.Compared.Before(rd.comparesSince)
@@ -210,30 +210,40 @@ func (rd *round) compareRange(ctx context.Context) error {
 // findDifference returns a clause if the replica's range differs from the guest's, or can't be read.
 func (rd *round) findDifference(ctx context.Context) (string, error) {
 	c, d := rd.comparison, rd.disks[rd.comparison.disk]
-	here, err := rd.ClaimedHost(ctx, rd.Instance.Host)
-	if err != nil {
-		return "", err
+	summed := hypervisor.Summed{Range: c.Range}
+	ours := hypervisor.RangeOfFiles{
+		Path: rd.scratchRef(c.token, c.disk).Path(), Below: []string{rd.rangeRef(c.token).Path()}, Summed: summed,
 	}
-	there, err := rd.ClaimedHost(ctx, rd.replica.Host)
-	if err != nil {
-		return "", err
-	}
-	ours := hypervisor.RangeOfFiles{Path: rd.scratchRef(c.token, c.disk).Path(), Below: rd.rangeRef(c.token).Path(), Range: c.Range}
-	theirs := hypervisor.RangeOfFiles{Path: rd.replica.Copy.DiskOf(d.Path).Base, Range: c.Range}
-	var original string
-	var originalErr error
-	var summing sync.WaitGroup
-	copier, progress := rd.roundCopierUUID(), rd.TransferProgress("comparing "+d.Name+" with its replica")
-	summing.Go(func() { original, originalErr = here.SumRange(ctx, copier, ours, progress) })
-	copied, err := there.SumRange(ctx, copier, theirs, progress)
-	summing.Wait()
+	theirs := hypervisor.RangeOfFiles{Path: rd.replica.Copy.DiskOf(d.Path).Base, Summed: summed}
+	differing, originalErr, err := rd.compareFiles(ctx, d.Name, ours, theirs)
 	file := theirs.Path + " on " + rd.HostName(rd.replica.Host)
 	switch {
 	case originalErr == nil && errors.Is(err, hypervisor.ErrUnreadable):
 		return fmt.Sprintf("%s can't be read: %v", file, err), nil
-	case originalErr != nil || err != nil || copied == original:
+	case originalErr != nil || err != nil || len(differing) == 0:
 		return "", cmp.Or(originalErr, err)
 	}
 	return fmt.Sprintf("%s differs from the guest's disk in the %s from byte %d on", file, phrase.Bytes(c.Length),
 		c.Offset), nil
+}
+
+// compareFiles returns the pieces in which files on the guest's host differ from some on that of the replica.
+func (rd *round) compareFiles(
+	ctx context.Context, name string, ours, theirs hypervisor.RangeOfFiles,
+) (differing []hypervisor.Range, ourErr, theirErr error) {
+	here, err := rd.ClaimedHost(ctx, rd.Instance.Host)
+	if err != nil {
+		return nil, err, nil
+	}
+	there, err := rd.ClaimedHost(ctx, rd.replica.Host)
+	if err != nil {
+		return nil, nil, err
+	}
+	var original []hypervisor.PieceSum
+	var summing sync.WaitGroup
+	copier, progress := rd.roundCopierUUID(), rd.TransferProgress("comparing "+name+" with its replica")
+	summing.Go(func() { original, ourErr = here.SumRange(ctx, copier, ours, progress) })
+	copied, theirErr := there.SumRange(ctx, copier, theirs, progress)
+	summing.Wait()
+	return hypervisor.DifferingPieces(original, copied), ourErr, theirErr
 }

@@ -33,23 +33,16 @@ var errMarkLost = errors.New("a bitmap of the guest's changes was lost during th
 
 // copyDisks fills a layer or a new base for each disk that has changed.
 func (rd *round) copyDisks(ctx context.Context) error {
-	rd.announceFullCopies()
-	var full int64
 	for _, d := range rd.disks {
 		if d.isFull {
-			full += d.toCopy
+			rd.announceFullCopy(d)
 		}
 	}
-	for _, key := range []turnKey{{from: rd.Instance.Host, isLong: true}, {to: rd.replica.Host, isLong: true}} {
-		if full >= longCopy {
-			release, err := rd.takeTurn(ctx, key)
-			if err != nil {
-				return err
-			}
-			defer release()
-			rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.workingSince = time.Now() })
-		}
+	release, err := rd.takeLongTurns(ctx)
+	if err != nil {
+		return err
 	}
+	defer release()
 	partner, err := rd.ClaimedHost(ctx, rd.replica.Host)
 	if err != nil {
 		return err
@@ -83,6 +76,30 @@ func (rd *round) copyDisks(ctx context.Context) error {
 		rd.deleteScratch(ctx)
 	}
 	return nil
+}
+
+// takeLongTurns lets the full copies of a round wait for those of others, if they are large.
+func (rd *round) takeLongTurns(ctx context.Context) (release func(), err error) {
+	var full int64
+	for _, d := range rd.disks {
+		if d.isFull {
+			full += d.toCopy
+		}
+	}
+	if full < longCopy {
+		return func() {}, nil
+	}
+	from, err := rd.takeTurn(ctx, turnKey{from: rd.Instance.Host, isLong: true})
+	if err != nil {
+		return nil, err
+	}
+	to, err := rd.takeTurn(ctx, turnKey{to: rd.replica.Host, isLong: true})
+	if err != nil {
+		from()
+		return nil, err
+	}
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.workingSince = time.Now() })
+	return func() { to(); from() }, nil
 }
 
 func (rd *round) scratchRef(token string, n int) disk.Ref {
@@ -145,12 +162,9 @@ func (rd *round) create(ctx context.Context, at disk.Ref, bytes int64) (hypervis
 // readFunc reads disks through the guest's host, and sets a mark.
 type readFunc func(ctx context.Context, h hypervisor.Host, copies []hypervisor.DiskCopy, mark string) error
 
-// read holds the guest while it drops the spent marks, creates the temporary files and calls fn. It returns those files
-// as they were while empty.
-func (rd *round) read(ctx context.Context, rooms []hostwork.Room, fn readFunc) (empty []hypervisor.Volume, err error) {
-	next := rd.replica.Next
-	rules := rd.rules()
-	err = rd.readGuest(ctx, func(ctx context.Context) (err error) {
+// whileReading holds the guest while it drops the spent marks and calls fn, which may use the names of the round.
+func (rd *round) whileReading(ctx context.Context, fn func(context.Context, hypervisor.Host) error) error {
+	err := rd.readGuest(ctx, func(ctx context.Context) (err error) {
 		h, err := rd.checkDomain(ctx)
 		if err == nil {
 			err = rd.beginReading(ctx)
@@ -166,6 +180,19 @@ func (rd *round) read(ctx context.Context, rooms []hostwork.Room, fn readFunc) (
 		if rd.tops == nil { // The disks below layers keep their marks.
 			rd.droppedMarks = rd.replica.SpentMarks
 		}
+		return fn(ctx, h)
+	})
+	if err == nil {
+		rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.gaveWay = false })
+	}
+	return err
+}
+
+// read creates the temporary files, and calls fn. It returns those files as they were while empty.
+func (rd *round) read(ctx context.Context, rooms []hostwork.Room, fn readFunc) (empty []hypervisor.Volume, err error) {
+	next := rd.replica.Next
+	rules := rd.rules()
+	err = rd.whileReading(ctx, func(ctx context.Context, h hypervisor.Host) error {
 		var copies []hypervisor.DiskCopy
 		for n, d := range rd.disks {
 			v, err := rd.create(ctx, rd.scratchRef(next.Token, n), d.Bytes)
@@ -187,9 +214,6 @@ func (rd *round) read(ctx context.Context, rooms []hostwork.Room, fn readFunc) (
 			return fn(ctx, h, copies, next.Mark())
 		})
 	})
-	if err == nil {
-		rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.gaveWay = false })
-	}
 	return empty, err
 }
 
@@ -323,22 +347,27 @@ func (rd *round) send(ctx context.Context, partner hypervisor.Host, n int, empty
 	if err := rd.checkRoomForLayer(ctx, partner, n, to, bytes); err != nil {
 		return err
 	}
+	if err = rd.sendFile(ctx, d, from, to, v); err == nil {
+		d.arrived = to.Path()
+	}
+	return err
+}
+
+// sendFile sends v, a temporary copy of a disk, into a new file.
+func (rd *round) sendFile(ctx context.Context, d *roundDisk, from, to disk.Ref, v hypervisor.Volume) error {
+	bytes := max(v.FileBytes, v.Allocated)
 	rd.TransferProgress("sending "+d.Name)(0, v.FileBytes)
 	v.Format = disk.CopyFormat
 	source := transfer.Volume(from, v)
 	source.Name = d.Name
 	isSmall := bytes <= tinyLayer || bytes <= smallLayer && time.Since(rd.slot.sendFailed) < relayPeriod
-	err = rd.roundTransfers(ctx).Run(ctx, transfer.Request{
+	return rd.roundTransfers(ctx).Run(ctx, transfer.Request{
 		From: source, To: to, Format: disk.CopyFormat, Exact: true, Small: isSmall,
 		Create: func(ctx context.Context, at disk.Ref, _ hypervisor.Volume) error {
 			_, err := rd.create(ctx, at, d.Bytes)
 			return err
 		},
 	})
-	if err == nil {
-		d.arrived = to.Path()
-	}
-	return err
 }
 
 // deleteScratch deletes the temporary files. Those that stay are noted as spent.

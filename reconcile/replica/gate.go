@@ -67,6 +67,7 @@ type roundSlot struct {
 
 	sendFailed    time.Time // when a file has last failed to go from host to host
 	compareFailed time.Time // when a comparison has last failed
+	walkFailed    time.Time // when a host has last been unable to walk a disk
 }
 
 // roundWork is work in another goroutine.

@@ -30,12 +30,12 @@ func (rd *round) note(ctx context.Context, change func(*state.ReplicaNote)) erro
 	for ctx.Err() == nil {
 		old := rd.Record.State().ReplicaOf(rd.Instance)
 		if old == nil || rd.replica == nil || old.Host != rd.replica.Host ||
-			!hasWork(old, rd.replica.Copy, rd.replica.Next) {
+			!hasWork(old, rd.replica.Copy, rd.replica.Next, rd.replica.Walks) {
 			return errRoundGivesWay
 		}
 		n := state.ReplicaNote{
 			UUID: old.UUID, Version: old.Version, Operation: rd.use.Operation, Next: old.Next,
-			Spent: rd.undeleted(old.Spent),
+			Walks: slices.Clone(old.Walks), Spent: rd.undeleted(old.Spent),
 			SpentMarks: slices.DeleteFunc(slices.Clone(old.SpentMarks), func(mark string) bool {
 				return slices.Contains(rd.droppedMarks, mark)
 			}),
@@ -51,7 +51,7 @@ func (rd *round) note(ctx context.Context, change func(*state.ReplicaNote)) erro
 		switch now := rd.Record.State().ReplicaOf(rd.Instance); {
 		case now != nil && now.Version == old.Version:
 			return errors.New("the record has skipped the round, because its guest has changed meanwhile")
-		case now != nil && hasWork(now, n.Copy, n.Next):
+		case now != nil && hasWork(now, n.Copy, n.Next, n.Walks):
 			rd.replica, rd.slot.gone = now, nil
 			return nil
 		}
@@ -66,11 +66,11 @@ func (rd *round) undeleted(files []state.ReplicaFile) []state.ReplicaFile {
 	})
 }
 
-// hasWork reports whether a replica has this copy and this next round. Times differ in form once they were encoded.
-func hasWork(replica *state.Replica, c *state.ReplicaCopy, next *state.ReplicaRound) bool {
+// hasWork reports whether a replica has this copy and this work. Times differ in form once they were encoded.
+func hasWork(replica *state.Replica, c *state.ReplicaCopy, next *state.ReplicaRound, walks []state.ReplicaWalk) bool {
 	has, _ := json.Marshal([]any{replica.Copy, replica.Next}) // They always encode.
 	wanted, _ := json.Marshal([]any{c, next})
-	return bytes.Equal(has, wanted)
+	return bytes.Equal(has, wanted) && slices.Equal(replica.Walks, walks)
 }
 
 // commitNote commits a note, together with those of other background rounds. It waits for the result even if ctx ends,

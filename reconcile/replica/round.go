@@ -52,6 +52,7 @@ type roundDisk struct {
 	isFull  bool               // the host doesn't know of such changes
 	toCopy  int64              // about the most bytes that its copy can have; 0 if nothing has changed
 	arrived string             // the path of the layer or the base that the round has filled, or ""
+	walk    *state.ReplicaWalk // what has given it was and since, or nil
 
 	allocated  int64 // by the file that the guest writes to
 	layerBytes int64 // the length of its layer, once that is known
@@ -60,7 +61,8 @@ type roundDisk struct {
 func (d roundDisk) isUnchanged() bool { return !d.isFull && d.toCopy == 0 && d.Bytes == d.was.Bytes }
 
 func (rd *round) isUnchanged() bool {
-	return !slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() })
+	return !slices.ContainsFunc(rd.disks, func(d roundDisk) bool { return !d.isUnchanged() || d.walk != nil }) &&
+		len(rd.disks) == len(rd.replica.Copy.Disks) // A volume that is left out by now must not stay with old data.
 }
 
 func (t *Rounds) newRound(g hostwork.Guest, use Use) *round {
@@ -148,6 +150,9 @@ func (rd *round) advance(ctx context.Context) error {
 	if err := rd.readGuest(ctx, rd.survey); err != nil {
 		return err
 	}
+	if err := rd.walkDisks(ctx); err != nil {
+		return err
+	}
 	defer rd.planComparison(ctx)()
 	// With tops, a mark is spread over two files. The guest is about to leave its disks, so only the copy is trusted.
 	if rd.tops == nil && rd.isUnchanged() && rd.comparison == nil {
@@ -189,7 +194,11 @@ func (rd *round) survey(ctx context.Context) error {
 		}
 	}
 	rd.at = time.Now().UTC()
-	for _, d := range rd.Instance.ReplicatedDisks() {
+	disks := rd.Instance.ReplicatedDisks()
+	if rd.scheduler != nil {
+		disks = rd.Record.State().KeptInReplica(rd.Instance)
+	}
+	for _, d := range disks {
 		from := disk.At(rd.Instance.Host, rd.Instance.PoolOf(d.Disk), cmp.Or(rd.tops[d.Path], d.Path))
 		rd.disks = append(rd.disks, roundDisk{NamedDisk: d, from: from, was: rd.copyAtPartner().DiskOf(d.Path)})
 	}
@@ -349,7 +358,7 @@ func (rd *round) commitCopy(ctx context.Context) error {
 	var recopied []string
 	for _, d := range rd.disks {
 		copied, err := rd.describeCopy(ctx, d)
-		if err != nil {
+		if err = cmp.Or(err, rd.checkWalkedFile(ctx, d.walk)); err != nil {
 			return err
 		}
 		now.Disks = append(now.Disks, copied)
@@ -370,6 +379,7 @@ func (rd *round) commitCopy(ctx context.Context) error {
 			n.Event = "its replica got a full copy of " + phrase.Join(recopied, "and") + ", because " + whyRecopied(n.Copy)
 		}
 		n.Copy, n.Next, n.Spent = now, nil, slices.Concat(n.Spent, old, scratch)
+		spendWalks(n, func(state.ReplicaWalk) bool { return true })
 	})
 	if err == nil {
 		rd.slot.explained = len(recopied) > 0
@@ -401,13 +411,9 @@ func (rd *round) describeCopy(ctx context.Context, d roundDisk) (copied state.Re
 	return copied, err
 }
 
-// announceFullCopies tells the user of an operation why it takes long.
-func (rd *round) announceFullCopies() {
-	for _, d := range rd.disks {
-		if d.isFull {
-			rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.status.Full = rd.scheduler != nil })
-			rd.Report(planner.Progress{Step: state.StepNote, Message: fmt.Sprintf(
-				"the replica needs a full copy of %s, with %s", d.Name, phrase.RoughBytes(d.toCopy))})
-		}
-	}
+// announceFullCopy tells the user of an operation why it takes long.
+func (rd *round) announceFullCopy(d roundDisk) {
+	rd.rounds.update(rd.Instance.UUID, func(s *roundSlot) { s.status.Full = rd.scheduler != nil })
+	rd.Report(planner.Progress{Step: state.StepNote, Message: fmt.Sprintf(
+		"the replica needs a full copy of %s, with %s", d.Name, phrase.RoughBytes(d.toCopy))})
 }

@@ -225,7 +225,7 @@ func hasLeftDisks(in, before *state.Instance) bool {
 func nextRoundAt(st state.State, in *state.Instance, now time.Time) time.Time {
 	replica, interval := st.ReplicaOf(in), spec.DefaultReplicaInterval
 	c := replica.Copy
-	if !c.Covers(in) || c.Host != replica.Host || c.At.After(now) || c.IsInDoubt() ||
+	if !c.Covers(st.KeptInReplica(in)) || c.Host != replica.Host || c.At.After(now) || c.IsInDoubt() ||
 		slices.ContainsFunc(c.Disks, isUnsettled) {
 		return now
 	}

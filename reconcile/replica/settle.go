@@ -94,7 +94,7 @@ func (rd *round) merge(ctx context.Context) error {
 		}
 		var err error
 		if d.Layer != "" {
-			err = rd.inTurn(ctx, turnKey{to: c.Host}, func(ctx context.Context) error { return rd.mergeDisk(ctx, d) })
+			err = rd.inTurn(ctx, turnKey{to: c.Host}, func(ctx context.Context) error { return rd.mergeDisk(ctx, c.Host, d) })
 			spent = append(spent, state.ReplicaFile{Host: c.Host, Pool: d.Pool, Path: d.Layer})
 		}
 		if err == nil {
@@ -120,8 +120,7 @@ func (rd *round) merge(ctx context.Context) error {
 }
 
 // mergeDisk merges one layer, unless a domain has one of the two files.
-func (rd *round) mergeDisk(ctx context.Context, d state.ReplicaDisk) error {
-	host := rd.replica.Copy.Host
+func (rd *round) mergeDisk(ctx context.Context, host spec.Address, d state.ReplicaDisk) error {
 	rd.DoubtClaims()
 	h, err := rd.StorageHost(ctx, host, disk.HostPool(d.Pool))
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // These are the errors of a source that has a Digest.
@@ -122,10 +123,10 @@ func (t *transfer) verifySent(ctx context.Context, copied disk.Ref) error {
 // the relay take it for plain bytes.
 func (t *transfer) verifySource(ctx context.Context) error {
 	switch {
-	case t.readsStored():
+	case t.readsStored(), t.batches != nil:
 		return nil
 	case t.From.Verify != nil:
-		return t.From.Verify(ctx)
+		return t.From.Verify(ctx, 0, len(t.From.Files))
 	case t.From.Digest == "":
 		return nil
 	}
@@ -156,4 +157,18 @@ func (t *transfer) checkDigest(read string) error {
 		return fmt.Errorf("%w: %s, not %s", ErrChanged, read, t.From.Digest)
 	}
 	return nil
+}
+
+// SumRange has a host compute the checksums of a range of files that it reaches, for a disk with a name.
+func (e *Env) SumRange(
+	ctx context.Context, host spec.Address, files hypervisor.RangeOfFiles, name string,
+) ([]hypervisor.PieceSum, error) {
+	h, err := e.Host(ctx, host)
+	if err == nil {
+		err = e.commitCopiers(ctx, host)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return h.SumRange(ctx, e.Copier, files, e.Progress("comparing "+name))
 }

@@ -12,15 +12,20 @@ import (
 
 // A Resumable copy commits these steps, each followed by the name of its target.
 const (
-	stepLoading = "loading " // a Bookmark follows, up to which a load has filled it
-	stepLoaded  = "loaded "  // it is complete
-	stepSpent   = "spent "   // it is being deleted
+	stepLoading  = "loading "  // a Bookmark follows, up to which a load has filled it
+	stepCarrying = "carrying " // it gets the bytes of a file, which may still arrive under the next leader
+	stepLoaded   = "loaded "   // it is complete
+	stepSpent    = "spent "    // it is being deleted
 )
 
-// IsResumable reports whether a load has left anything in a volume that a later Run can go on with. Only a load is
-// resumed, because a host's own copy can't ask who leads, and a late one would write into the finished disk.
+// IsResumable reports whether a restore has left anything in a volume that a later Run can go on with.
 func (e *Env) IsResumable(at disk.Ref) bool {
 	return len(e.Steps(stepLoading+at.Name+" ", stepLoaded+at.Name+" ")) > 0 && len(e.Steps(stepSpent+at.Name+" ")) == 0
+}
+
+// IsSpoiled reports whether a restore has left a volume in a state from which no later Run can complete it.
+func (e *Env) IsSpoiled(at disk.Ref) bool {
+	return len(e.Steps(stepCarrying+at.Name+" ")) > 0 && !e.IsResumable(at)
 }
 
 // Spend must precede the deletion of a volume that IsResumable, or a later run could go on with a file that vanishes.
@@ -42,6 +47,12 @@ func (t *transfer) lastBookmark() (b Bookmark) {
 	return b
 }
 
+func (t *transfer) commitBookmark(ctx context.Context, b Bookmark) error {
+	b.Used = t.used
+	text, _ := json.Marshal(b) // It always encodes.
+	return t.Commit(context.WithoutCancel(ctx), stepLoading+t.To.Name+" "+string(text))
+}
+
 // load writes the data of a backup's files straight into the target.
 func (t *transfer) load(ctx context.Context) error {
 	// The host has opened the target by the time that a file is read. If this process leads then, the next leader will
@@ -50,10 +61,7 @@ func (t *transfer) load(ctx context.Context) error {
 		Files: t.From.Stored, From: t.lastBookmark(), Progress: t.Progress("restoring " + t.From.Name), Check: t.CheckLeader,
 	}
 	if t.Resumable {
-		merge.Reached = func(b Bookmark) error {
-			text, _ := json.Marshal(b) // It always encodes.
-			return t.Commit(context.WithoutCancel(ctx), stepLoading+t.To.Name+" "+string(text))
-		}
+		merge.Reached = func(b Bookmark) error { return t.commitBookmark(ctx, b) }
 	}
 	load := hypervisor.LoadRequest{To: hypervisor.Content{Path: t.To.Path(), Format: t.Format}, Used: t.used}
 	load.Copies, load.Bookmarks = merge.Copies()

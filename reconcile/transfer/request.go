@@ -25,7 +25,7 @@ type Request struct {
 	Backing string
 	// DropsMarks makes the marks of backups invalid in a copy that keeps the bytes of a qcow2 file.
 	DropsMarks bool
-	// Resumable lets a load commit its progress, and go on from that if it gets the same target again; see IsResumable.
+	// Resumable lets a restore commit its progress, and go on from that if it gets the same target again; see IsResumable.
 	Resumable bool
 	// Small is set for a config drive.
 	Small bool
@@ -47,8 +47,8 @@ type Source struct {
 	ReadOnly bool
 	// Digest, if set, is the recorded digest of the only file. Run returns ErrGone or ErrChanged unless that has it.
 	Digest string
-	// Verify, if set, checks the Files of a backup before a host opens them.
-	Verify func(context.Context) error
+	// Verify, if set, checks the Files of a backup from first to before end, before a host opens them.
+	Verify func(ctx context.Context, first, end int) error
 }
 
 // File is a volume and what is known of it. Its Format and Bytes must be those that the guest has; see disk.Unmask.

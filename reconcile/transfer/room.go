@@ -16,7 +16,7 @@ const mib = 1 << 20
 
 // checkRoom fails if a pool lacks room for what the route writes to it. A pool that runs full stops its other guests.
 func (t *transfer) checkRoom(ctx context.Context) error {
-	if t.Small || t.route.Carrier == Load {
+	if t.Small || t.route.Carrier == Load || t.used { // A used target has passed the check, and holds some of the room.
 		return nil
 	}
 	err := t.checkRoomFor(ctx, fullCopyBytes(t.From.top()))

@@ -14,8 +14,9 @@ import (
 type transfer struct {
 	*Env
 	Request
-	route Route
-	used  bool // a host has failed to fill the target, and may have written to it
+	route   Route
+	used    bool    // a host may have written to the target
+	batches []batch // nil unless a host merges the parts of a backup in several
 }
 
 // Run makes a copy, and verifies it. If a pool lacks room, the error wraps hypervisor.ErrNoSpace. After an error that
@@ -26,8 +27,13 @@ func (e *Env) Run(ctx context.Context, req Request) error {
 	if t.isLoaded() {
 		return nil
 	}
-	if t.lastBookmark().At != (hypervisor.Bookmark{}) {
-		t.route = Route{Carrier: Load}
+	last := t.lastBookmark()
+	if err := t.planBatches(ctx); err != nil {
+		return err
+	}
+	t.used = last.Used
+	if last.At != (hypervisor.Bookmark{}) || last.Merged > 0 && t.batches == nil {
+		t.route, t.batches = Route{Carrier: Load}, nil
 	}
 	if facts.Reach == TargetHost {
 		t.From.Files = slices.Clone(t.From.Files)
@@ -50,7 +56,7 @@ func (e *Env) Run(ctx context.Context, req Request) error {
 	if err == nil && size < t.Bytes {
 		err = t.grow(ctx)
 	}
-	if err != nil || !t.Resumable || t.route.Carrier != Load {
+	if err != nil || !t.Resumable {
 		return err
 	}
 	return t.Commit(ctx, stepLoaded+t.To.Name+" ")
@@ -101,8 +107,8 @@ func (t *transfer) createTarget(ctx context.Context) (int64, error) {
 		return like.Bytes, nil
 	}
 	err := t.Request.Create(ctx, t.To, like)
-	if errors.Is(err, hypervisor.ErrExists) && t.Resumable && t.route.Carrier == Load { // It has only what it is to get.
-		err = nil
+	if errors.Is(err, hypervisor.ErrExists) && t.Resumable { // It has only what it is to get.
+		t.used, err = t.used || t.route.Convert, nil
 	}
 	return like.Bytes, err
 }
@@ -125,6 +131,9 @@ func (t *transfer) fill(ctx context.Context) error {
 	if t.route.Pack || t.route.Convert && t.route.Carrier != NoCarrier {
 		defer t.CleanUp(ctx)
 	}
+	if t.batches != nil {
+		return t.mergeBatches(ctx)
+	}
 	files := t.From.Files
 	if t.route.Pack {
 		packed, err := t.pack(ctx)
@@ -134,25 +143,35 @@ func (t *transfer) fill(ctx context.Context) error {
 		files = []File{packed}
 	}
 	if !t.route.Convert {
+		if t.Resumable {
+			if err := t.Commit(ctx, stepCarrying+t.To.Name+" "); err != nil {
+				return err
+			}
+		}
 		return t.carry(ctx, files, 0, t.To)
 	}
+	return t.merge(ctx, files, batch{end: max(len(files), len(t.From.Stored))})
+}
+
+// merge converts a batch of the files into the target. It first carries them to its host, if they aren't there.
+func (t *transfer) merge(ctx context.Context, files []File, b batch) error {
 	to := t.To
 	if t.route.Carrier == NoCarrier {
 		to.Host = files[0].At.Host
-		return t.convert(ctx, files, to, t.Format)
+		return t.convert(ctx, files[b.first:b.end], to, t.Format, b.onto)
 	}
-	arrived := make([]File, max(len(files), len(t.From.Stored)))
+	arrived := make([]File, b.end-b.first)
 	for i := range arrived {
 		var err error
 		arrived[i], err = t.createTemporary(ctx, to, t.diskBytes())
 		if err == nil {
-			err = t.carry(ctx, files, i, arrived[i].At)
+			err = t.carry(ctx, files, b.first+i, arrived[i].At)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return t.convert(ctx, arrived, to, t.Format)
+	return t.convert(ctx, arrived, to, t.Format, b.onto)
 }
 
 // pack copies the source into a temporary file on its host.
@@ -161,14 +180,17 @@ func (t *transfer) pack(ctx context.Context) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	return packed, t.convert(ctx, t.From.Files, packed.At, packed.Format)
+	return packed, t.convert(ctx, t.From.Files, packed.At, packed.Format, hypervisor.Range{})
 }
 
 // convert has the host of a volume fill it from files that this host reaches, and compare the two.
-func (t *transfer) convert(ctx context.Context, files []File, to disk.Ref, format string) error {
+func (t *transfer) convert(ctx context.Context, files []File, to disk.Ref, format string, onto hypervisor.Range) error {
 	c := hypervisor.VolumeCopy{
 		From: hypervisor.Content{Path: files[0].At.Path(), Format: files[0].Format},
 		To:   hypervisor.Content{Path: to.Path(), Format: format}, Bytes: t.diskBytes(),
+	}
+	if t.Resumable { // If this process leads once the host has the target open, the next leader ends the copy first.
+		c.Onto, c.MayWrite = onto, t.CheckLeader
 	}
 	for _, f := range files[1:] {
 		c.Below = append(c.Below, f.At.Path())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -25,10 +26,26 @@ type StoredFile struct {
 	) error
 }
 
+// OpenCopies returns what a driver needs to read any part of a disk's files, the newest first. It returns
+// errors.ErrUnsupported if they can be read only from their starts.
+func OpenCopies(ctx context.Context, files []StoredFile) (copies []hypervisor.OpenCopy, err error) {
+	cache := new(disk.BlockCache)
+	for _, f := range files {
+		copies = append(copies, hypervisor.OpenCopy{
+			Offset: f.Offset, End: f.End, Open: sync.OnceValues(func() (io.ReaderAt, error) { return f.Open(ctx, cache) }),
+		})
+	}
+	_, err = copies[len(copies)-1].Open() // If any file is of an earlier release, the oldest is.
+	return copies, err
+}
+
 // Bookmark says how far the merge of stored files has come, and how far the digest of the present one.
 type Bookmark struct {
 	At     hypervisor.Bookmark `json:"at,omitzero"`
 	Cursor hypervisor.Cursor   `json:"cursor,omitzero"`
+	// Merged is how many of the oldest files a host has merged instead, and Used that one has written to the target.
+	Merged int  `json:"merged,omitempty"`
+	Used   bool `json:"used,omitempty"`
 }
 
 // Merge is one reading of the files of a disk, the newest first.
@@ -69,7 +86,7 @@ func (m *Merge) Copies() (copies []hypervisor.StoredCopy, marks hypervisor.Bookm
 	if marks = (hypervisor.Bookmarks{From: m.From.At, Stride: hypervisor.Stride(total)}); m.Reached != nil {
 		marks.Reached = func(at hypervisor.Bookmark) error {
 			if latest := m.latest.Load(); latest.At.Copy == at.Copy && at.Runs > 0 {
-				return m.Reached(Bookmark{at, latest.Cursor})
+				return m.Reached(Bookmark{At: at, Cursor: latest.Cursor})
 			}
 			return m.Reached(Bookmark{At: at})
 		}
@@ -108,7 +125,7 @@ func (m *Merge) read(ctx context.Context, n int, use func(io.Reader) error, repo
 		return f.Read(ctx, pass)
 	}
 	return f.ReadFrom(ctx, from, func(now hypervisor.Cursor) error {
-		m.latest.Store(&Bookmark{hypervisor.Bookmark{Copy: n}, now})
+		m.latest.Store(&Bookmark{At: hypervisor.Bookmark{Copy: n}, Cursor: now})
 		return nil
 	}, pass)
 }

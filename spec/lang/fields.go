@@ -81,6 +81,15 @@ func boolField[T any](name string, at func(*T) *bool) field[T] {
 	})
 }
 
+// trueByDefault is boolField for a setting whose absence is stored.
+func trueByDefault[T any](name string, negated func(*T) *bool) field[T] {
+	return newField(name, "bool", func(a *arg, dst *T) {
+		if v, ok := a.boolean(); ok {
+			*negated(dst) = !v
+		}
+	}).withDefaultDoc("true")
+}
+
 func intField[T any](name string, low, high int, at func(*T) *int) field[T] {
 	return newField(name, "number", func(a *arg, dst *T) {
 		if n, ok := a.integer(int64(low), int64(high)); ok {

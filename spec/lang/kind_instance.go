@@ -46,6 +46,8 @@ var nicTable = newBodyTable("nic block",
 					n.Model, joinOr(nicModels), suggestWord(n.Model, nicModels))
 			}
 		}),
+	trueByDefault("connected", func(n *spec.NIC) *bool { return &n.Disconnected }).
+		withDoc("with false, the card has no link, as if its cable were pulled; it changes while the guest runs"),
 	nicSlotField, portSecurityField, allowedAddressesField,
 	allowField,
 )

@@ -47,6 +47,10 @@ var volumeTable = (&table[spec.Volume]{
 		textField("disk", func(v *spec.Volume) *string { return &v.Disk }).
 			withDefaultDoc("1, the one that boots").
 			withDoc("which disk of an OVA or OVF: its number, or the name of its file; of a snapshot: its name"),
+		trueByDefault("in_backups", func(v *spec.Volume) *bool { return &v.NotInBackups }).
+			withDoc("with false, the backups of its guest [leave it out](../data/backup-costs.md#leave-a-volume-out)"),
+		trueByDefault("in_replicas", func(v *spec.Volume) *bool { return &v.NotInReplicas }).
+			withDoc("with false, its guest's replica leaves it out, and it is empty after a failover"),
 		durationField("trash_retention", func(v *spec.Volume) *time.Duration { return &v.TrashRetention }).
 			withDefaultDoc(`"24h"`).withDoc("how long the data is kept after the block is removed"),
 	},
@@ -127,6 +131,26 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 		}
 	}
 	ev.resolveVolumeBackups(s, has)
+	ev.checkLeftOutVolumes(s)
+}
+
+// checkLeftOutVolumes refuses to leave out a boot volume, without which no guest could be brought back.
+func (ev *evaluator) checkLeftOutVolumes(s *spec.Spec) {
+	leftOut := map[spec.Address]string{}
+	for i := range s.Volumes {
+		if v := &s.Volumes[i]; v.NotInBackups {
+			leftOut[v.Address] = "in_backups"
+		} else if v.NotInReplicas {
+			leftOut[v.Address] = "in_replicas"
+		}
+	}
+	for i := 0; i < len(s.Instances) && len(leftOut) > 0; i++ {
+		boot := s.Instances[i].BootVolume()
+		if name := leftOut[boot]; name != "" {
+			ev.errorOnce(ev.attrRange(boot, name), "Boot volume left out", fmt.Sprintf(
+				"%s boots from it, and couldn't come back without it. Remove %s.", s.Instances[i].Address, name))
+		}
+	}
 }
 
 // resolveVolumeBackups gives the folder's backup block to the volumes that are in no instance's backups. holders has
@@ -135,7 +159,7 @@ func (ev *evaluator) resolveVolumeBackups(s *spec.Spec, holders map[spec.Address
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
 		own := v.Backup
-		if own == nil && holders[v.Address] != "" {
+		if own == nil && (holders[v.Address] != "" || v.NotInBackups) {
 			continue
 		}
 		v.Backup = ev.resolveBackup(own)

@@ -62,6 +62,9 @@ var storedForms = map[string]getter{
 	"Pool.ceph":               getWith(func(p *spec.Pool) any { return writtenCephOf(p) }),
 	"Host.fence":              getWith(func(h *spec.Host) any { return writtenFences(h) }),
 	"Migration.auto_converge": getWith(func(m *spec.Migration) any { return new(!m.NoAutoConverge) }),
+	"NIC.connected":           getWith(func(n *spec.NIC) any { return writtenIf(n.Disconnected, false) }),
+	"Volume.in_backups":       getWith(func(v *spec.Volume) any { return writtenIf(v.NotInBackups, false) }),
+	"Volume.in_replicas":      getWith(func(v *spec.Volume) any { return writtenIf(v.NotInReplicas, false) }),
 	"SecurityGroup.ingress":   getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Ingress) }),
 	"SecurityGroup.egress":    getWith(func(g *spec.SecurityGroup) any { return rulesToward(g, spec.Egress) }),
 	"SecurityRule.cidr_blocks": getWith(func(r *spec.SecurityRule) any {

@@ -4,22 +4,44 @@ import "time"
 
 // Backup is a copy of all disks of an instance from one instant, in a pool or a folder of its own.
 type Backup struct {
-	ID       string        `json:"id"`
-	Instance string        `json:"instance" doc:"the instance that it is of, which may be gone or of another fleet"`
-	UUID     string        `json:"uuid" doc:"of that instance"`
-	At       time.Time     `json:"at"`
-	Where    string        `json:"where" doc:"the pool, folder or bucket, for people"`
-	Parent   string        `json:"parent,omitempty" doc:"the parent of an incremental backup"`
-	WhyFull  string        `json:"why_full,omitempty" doc:"why disks were copied in full, for people"`
-	How      string        `json:"how" doc:"its consistency, with the same values as for a snapshot"`
-	Checked  time.Time     `json:"checked,omitzero" doc:"when its files were last read"`
-	Flaw     string        `json:"flaw,omitempty" doc:"why it can't be restored"`
-	Disks    []BackupDisk  `json:"disks"`
-	Guest    BackupGuest   `json:"guest"`
-	Origin   *BackupOrigin `json:"origin,omitempty" doc:"set if another fleet has made it; its files are never deleted"`
-	Copies   []string      `json:"copies,omitempty" doc:"further places that have it, from copy_to or a scan"`
-	Key      string        `json:"key,omitempty" doc:"the public key to which it is encrypted in its first place"`
-	Host     string        `json:"host,omitempty" doc:"the address of the host that has it in a local pool"`
+	ID        string        `json:"id"`
+	Instance  string        `json:"instance" doc:"the instance that it is of, which may be gone or of another fleet"`
+	UUID      string        `json:"uuid" doc:"of that instance"`
+	At        time.Time     `json:"at"`
+	Where     string        `json:"where" doc:"the pool, folder or bucket, for people"`
+	Parent    string        `json:"parent,omitempty" doc:"the parent of an incremental backup"`
+	WhyFull   string        `json:"why_full,omitempty" doc:"why disks were copied in full, for people"`
+	How       string        `json:"how" doc:"its consistency, with the same values as for a snapshot"`
+	Checked   time.Time     `json:"checked,omitzero" doc:"when its files were last read"`
+	Flaw      string        `json:"flaw,omitempty" doc:"why it can't be restored"`
+	Disks     []BackupDisk  `json:"disks"`
+	Guest     BackupGuest   `json:"guest"`
+	Origin    *BackupOrigin `json:"origin,omitempty" doc:"set if another fleet has made it; its files are never deleted"`
+	Copies    []string      `json:"copies,omitempty" doc:"further places that have it, from copy_to or a scan"`
+	Key       string        `json:"key,omitempty" doc:"the public key to which it is encrypted in its first place"`
+	Host      string        `json:"host,omitempty" doc:"the address of the host that has it in a local pool"`
+	Asked     bool          `json:"asked,omitempty" doc:"a command has made it, so it displaces no scheduled one"`
+	Unchanged bool          `json:"unchanged,omitempty" doc:"the guest was off, with the disks of the backup before"`
+	Hold      *BackupHold   `json:"hold,omitempty" doc:"set if nothing may delete it, or what it builds on"`
+}
+
+// LatestBackup stands for the newest undamaged backup, wherever a restore or a download takes an ID.
+const LatestBackup = "latest"
+
+// BackupHold keeps a backup until an admin releases it.
+type BackupHold struct {
+	Note  string    `json:"note,omitempty"`
+	By    string    `json:"by,omitempty"`
+	Since time.Time `json:"since,omitzero"`
+}
+
+// UnfinishedBackup is what an interrupted backup has stored. The next one of its guest or volume goes on with it.
+type UnfinishedBackup struct {
+	ID          string    `json:"id" doc:"by which it can be deleted"`
+	Instance    string    `json:"instance"`
+	At          time.Time `json:"at" doc:"when its latest attempt began"`
+	Where       string    `json:"where"`
+	StoredBytes int64     `json:"stored_bytes"`
 }
 
 // BackupOrigin is another fleet that has made a backup. It is empty if the record doesn't know which.

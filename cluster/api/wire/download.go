@@ -23,7 +23,7 @@ type DiskPiece struct {
 	Length int64 `json:"length,omitempty" doc:"so many bytes of the disk follow the end of this line"`
 	Offset int64 `json:"offset,omitempty" doc:"of those bytes; they come in no order, and all that never comes is zeros"`
 
-	Bookmark string `json:"bookmark,omitempty" doc:"a request with it gets only the data that follows this piece"`
+	Bookmark string `json:"bookmark,omitempty" doc:"a request with it gets only the data that follows this piece; void takes all earlier ones back"`
 
 	End   bool   `json:"end,omitempty" doc:"the disk is complete; without this last piece, its data can't be trusted"`
 	Error *Error `json:"error,omitempty" doc:"the last piece of a download that has failed"`
@@ -37,3 +37,6 @@ type DownloadedDisk struct {
 	Others []string  `json:"others,omitempty" doc:"the names of the further disks of its guest, snapshot or backup"`
 	GoesOn bool      `json:"goes_on,omitempty" doc:"the data before the request's bookmark is left out; otherwise all comes"`
 }
+
+// VoidBookmark is the DiskPiece.Bookmark after which none of the data that has arrived can be trusted.
+const VoidBookmark = "void"

@@ -51,8 +51,8 @@ type RestoreAll struct {
 
 // Ask requests a one-off action on an instance, such as a reboot.
 type Ask struct {
-	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard,backup,restore,verify-backup,discard-backup,scan-backups,start,stop,move-snapshot"`
-	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a snapshot or restore also that of a volume; of a discard that of a snapshot; backup.ID to verify or discard a backup; a pool or backup.folder to scan"`
+	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard,backup,restore,verify-backup,discard-backup,scan-backups,start,stop,move-snapshot,hold-backup,release-backup"`
+	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a snapshot or restore also that of a volume; of a discard that of a snapshot; backup.ID to verify, hold, release or discard a backup; a pool or backup.folder to scan"`
 	Hard     bool   `json:"hard,omitempty" doc:"of a reboot or a recorded stop: cut the power"`
 	Cold     bool   `json:"cold,omitempty" doc:"of a migration: shut the guest down for it"`
 	Name     string `json:"name,omitempty" doc:"of a snapshot: what it is called; without it it gets a name of its own. Of a restore: the ID of the backup. Of a reboot: the firmware state that was set aside. Of a scan: the folder"`

@@ -33,7 +33,8 @@ type Status struct {
 	// RestoreProblems lists what a restore of their backups would lack.
 	RestoreProblems []BackupProblem `json:"restore_problems,omitempty"`
 	// NextBackups says when the next backups and scheduled snapshots are due.
-	NextBackups []NextBackup `json:"next_backups,omitempty"`
+	NextBackups       []NextBackup       `json:"next_backups,omitempty"`
+	UnfinishedBackups []UnfinishedBackup `json:"unfinished_backups,omitempty"`
 	// Volumes are disks that outlive the instances that they are attached to.
 	Volumes []Volume `json:"volumes,omitempty"`
 	// Folder describes the watched folder, if there is one.
@@ -52,12 +53,13 @@ type Status struct {
 
 // NextBackup is the next backup or scheduled snapshot that a backup block asks for.
 type NextBackup struct {
-	Of      string    `json:"of" doc:"the address of an instance or a volume"`
-	Last    time.Time `json:"last,omitzero" doc:"when its newest usable one was made"`
-	Due     time.Time `json:"due"`
-	Begins  time.Time `json:"begins,omitzero" doc:"the earliest time at which it may begin, unless that is now"`
-	Running bool      `json:"running,omitempty"`
-	Overdue bool      `json:"overdue,omitempty" doc:"it has missed its window, or is late by half its interval"`
+	Of       string    `json:"of" doc:"the address of an instance or a volume"`
+	Last     time.Time `json:"last,omitzero" doc:"when its newest usable one was made"`
+	Due      time.Time `json:"due"`
+	Begins   time.Time `json:"begins,omitzero" doc:"the earliest time at which it may begin, unless that is now"`
+	Snapshot bool      `json:"snapshot,omitempty" doc:"its block names no place, so it gets only snapshots"`
+	Running  bool      `json:"running,omitempty"`
+	Overdue  bool      `json:"overdue,omitempty" doc:"it has missed its window, or is late by half its interval"`
 }
 
 // BackupProblem is a reason why an instance's backups will fail.
@@ -240,8 +242,9 @@ type NIC struct {
 	IPv6    string `json:"ipv6,omitempty"` // in the network's ipv6_cidr
 	VLAN    int    `json:"vlan,omitempty"`
 	// ExtraIPs has the NIC's further addresses, separated by spaces.
-	ExtraIPs string `json:"extra_ips,omitempty"`
-	Untold   bool   `json:"untold,omitempty" doc:"ip and ipv6 are only reserved, and nothing has told the guest of them"`
+	ExtraIPs     string `json:"extra_ips,omitempty"`
+	Disconnected bool   `json:"disconnected,omitempty" doc:"its block says connected = false"`
+	Untold       bool   `json:"untold,omitempty" doc:"ip and ipv6 are only reserved, and nothing has told the guest of them"`
 }
 
 // Pending is an approved operation that is not finished.

@@ -70,6 +70,9 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	}
 	approval, err := h.buildApproval(ctx, req)
 	if err == nil {
+		err = checkMayAsk(callOf(ctx).caller, approval.Options.Asks)
+	}
+	if err == nil {
 		err = checkOverlap(h.Planner.State(), &approval, req.Body.Unattended)
 	}
 	if err != nil {

@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/server/api/auth"
 	"github.com/novaplan/novaplan/internal/server/api/status"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -39,4 +42,16 @@ func listBackups(ctx context.Context, st state.State, req *addressInput) (wire.B
 		scopeOf(ctx).Status(st, s)
 		return wire.Backups{Backups: append([]wire.Backup{}, s.Backups...)}, len(s.Backups) > 0 || st.Exists(address)
 	})
+}
+
+// checkMayAsk refuses what could cost backups unless an admin asks for it. A tenant may delete its own.
+func checkMayAsk(c auth.Caller, asks []plan.Ask) error {
+	for _, ask := range asks {
+		needsAdmin := ask.Action == plan.AskReleaseBackup || ask.Action == plan.AskDiscardBackup && c.Tenant == ""
+		if needsAdmin && !c.Role.Includes(state.Admin) {
+			return &wire.Error{Code: wire.CodeForbidden, Message: fmt.Sprintf(
+				"%s may not delete or release backups: it has %s, this needs admin", c, c.Role)}
+		}
+	}
+	return nil
 }

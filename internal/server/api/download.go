@@ -88,7 +88,9 @@ func (h *Handler) download(ctx context.Context, req *in[wire.DownloadRequest]) (
 			about.Bytes, about.GoesOn, about.At = bytes, goesOn, cmp.Or(about.At, at)
 			return s.send(wire.DiskPiece{Disk: &about}, nil)
 		}
-		d.Reached = func(bookmark string) error { return s.send(wire.DiskPiece{Bookmark: bookmark}, nil) }
+		d.Reached = func(bookmark string) error {
+			return s.send(wire.DiskPiece{Bookmark: cmp.Or(bookmark, wire.VoidBookmark)}, nil)
+		}
 		d.Write = func(p []byte, at int64) error { return s.send(wire.DiskPiece{Offset: at, Length: int64(len(p))}, p) }
 		d.Progress = func(done, total int64) { s.report("downloading", done, total) }
 		last := wire.DiskPiece{End: true}

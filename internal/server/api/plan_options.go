@@ -60,6 +60,9 @@ func parsePlanOptions(o wire.Options) (plan.Options, error) {
 		if err := checkAskFields(ask); err != nil {
 			return opts, err
 		}
+		if ask.Action == string(plan.AskRestore) && ask.Name == wire.LatestBackup {
+			ask.Name = ""
+		}
 		opts.Asks = append(opts.Asks, plan.Ask{Action: plan.AskAction(ask.Action), Instance: a[0],
 			Name: ask.Name, Disk: ask.Disk, Hard: ask.Hard, Cold: ask.Cold, Host: spec.Address(ask.Host),
 			From: ask.From, Snapshot: ask.Snapshot, AllDisks: ask.AllDisks, Record: ask.Record, Reason: ask.Reason,
@@ -77,7 +80,7 @@ func checkAskFields(ask wire.Ask) error {
 	}{
 		{"hard", ask.Hard, []plan.AskAction{plan.AskReboot, plan.AskStop}},
 		{"record", ask.Record, []plan.AskAction{plan.AskStop}},
-		{"reason", ask.Reason != "", []plan.AskAction{plan.AskStop}},
+		{"reason", ask.Reason != "", []plan.AskAction{plan.AskStop, plan.AskHoldBackup}},
 		{"despite_lock", ask.DespiteLock, []plan.AskAction{plan.AskStop}},
 		{"all_disks", ask.AllDisks, []plan.AskAction{plan.AskSnapshot}},
 		{"cold", ask.Cold, []plan.AskAction{plan.AskMigrate}},

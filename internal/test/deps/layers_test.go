@@ -23,7 +23,7 @@ var layers = []string{
 	"cmd/novaplan/internal/{backend,daemon/config}",
 	"cmd/novaplan/internal/{archive,console,diskfile,images,login,names,progress,pushhook,secrets,daemon/notify,specdir}",
 	"cmd/novaplan/internal/cli",
-	"cmd/novaplan/internal/{render,tuning}",
+	"cmd/novaplan/internal/{nbdserve,render,tuning}",
 
 	// Only the command wires the raft node, the controller, the drivers and the server together.
 	"cluster reconcile reconcile/hypervisor/{libvirt,sim} internal/server/{web,cloud/ec2,cloud/openstack}",

@@ -37,6 +37,8 @@ instance "web" {
     #!/bin/sh
     while sleep 1; do
       echo cards $(sort /sys/class/net/eth*/address) end
+      for card in /sys/class/net/eth*; do ip link set $${card##*/} up; done
+      echo links $(sort /sys/class/net/eth*/carrier) end
       echo drive $(grep -aoE '"(10[.]|fd99)[0-9.:]*/' /dev/sda | tr -d '"/' | sort -u) end
     done >/dev/console 2>&1 &
   EOT
@@ -79,10 +81,19 @@ func TestNICsOfARunningGuest(t *testing.T) {
 	if changed := f.hasItsNICs(web); changed[0].MAC != three[1].MAC || changed[0].IP != three[0].IP {
 		t.Errorf("back on the first network it has %+v, and had %+v", changed, three)
 	}
+	const plugged, unplugged = "network = network.lan }", "\nnetwork = network.lan\nconnected = false\n}"
+	f.edit("instances.np.hcl", plugged, unplugged)
+	f.apply()
+	f.hears(f.serial(web), "links 0 1 end")
 	f.drain("1")
 	f.apply()
 	f.settled()
 	f.hasItsNICs(web)
+	f.hears(f.serial(web), "links 0 1 end")
+	f.edit("instances.np.hcl", unplugged, plugged)
+	f.apply()
+	f.hears(f.serial(web), "links 1 1 end")
+	f.settled()
 	f.ranOn(before)
 
 	use("lan", "dhcp", "gone")

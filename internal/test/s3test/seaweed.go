@@ -39,7 +39,7 @@ func Start(t testing.TB) *minio.Core {
 		t.Fatal(err)
 	}
 	args := strings.Fields(`-logtostderr server -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -dir=.
-		-master.peers=none -master.volumeSizeLimitMB=256 -volume.max=32 -volume.minFreeSpace=0 -s3 -s3.config=s3.json
+		-master.peers=none -master.volumeSizeLimitMB=256 -volume.max=96 -volume.minFreeSpace=0 -s3 -s3.config=s3.json
 		-filer.localSocket=filer.sock -s3.localSocket=s3.sock -s3.port.iceberg=0 -s3.port=` + port)
 	for flag := range strings.FieldsSeq(`master.port master.port.grpc volume.port volume.port.grpc filer.port
 		filer.port.grpc s3.port.grpc`) {

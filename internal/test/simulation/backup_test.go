@@ -22,6 +22,7 @@ import (
 const (
 	incrementalBackup = "incremental backup"
 	comparedBackup    = "compared backup"
+	resumedBackup     = "backup that has gone on"
 	poolBackup        = "backup in a subfolder of a pool"
 	folderBackup      = "backup in a folder"
 )
@@ -35,6 +36,7 @@ func (c coverage) noteBackup(b *state.Backup) {
 	for name, applies := range map[string]bool{
 		incrementalBackup: b.Parent != "",
 		comparedBackup:    slices.ContainsFunc(b.Disks, func(d state.BackupDisk) bool { return d.Compared }),
+		resumedBackup:     slices.ContainsFunc(b.Stems(), func(stem string) bool { return !strings.HasPrefix(stem, b.ID) }),
 		poolBackup:        b.Store.InPool() && b.Store.Dir != "",
 		folderBackup:      b.Store.Folder != "",
 	} {
@@ -47,11 +49,17 @@ func (c coverage) noteBackup(b *state.Backup) {
 // readBackupFile returns the blocks in the file of a backup's n-th disk. It calls no host.
 func (s *simulation) readBackupFile(st state.State, b *state.Backup, n int) (data sim.Data, err error) {
 	if b.Store.InPool() {
-		if !b.Disks[n].IsPlain() {
-			s.harnessf("backup %s is in a pool, and isn't a plain file", b.ID)
-		}
-		for i := 0; i <= hostCount && (i == 0 || err != nil); i++ { // Not every host has the share mounted.
-			data, err = s.readFile(hostName(i), path.Join(b.Store.Subpool().Path, backup.FileOf(b.PartsOf(n)[0])))
+		for _, p := range b.PartsOf(n) {
+			if !p.IsPlain() {
+				s.harnessf("backup %s is in a pool, and isn't a plain file", b.ID)
+			}
+			var part sim.Data
+			for i := 0; i <= hostCount && (i == 0 || err != nil); i++ { // Not every host has the share mounted.
+				part, err = s.readFile(hostName(i), path.Join(b.Store.Subpool().Path, backup.FileOf(p)))
+			}
+			if data = part.Over(data); err != nil {
+				break
+			}
 		}
 		return data, err
 	}
@@ -72,8 +80,7 @@ func (s *simulation) readBackupFile(st state.State, b *state.Backup, n int) (dat
 	return data, err
 }
 
-// backUpAroundMove backs a guest up, moves it as a drain does, and backs it up again. Its disks have lost their
-// bitmaps by then.
+// backUpAroundMove backs a guest up, moves it as a drain does, and backs it up again.
 func (s *simulation) backUpAroundMove() {
 	st := s.newestRecord()
 	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
@@ -91,7 +98,56 @@ func (s *simulation) backUpAroundMove() {
 	s.followWith(ask(plan.AskBackup), 5, 9)
 }
 
-// releaseStall is a fault that waits for a backup to release its guest. That backup stalls before it is stored, and
+// holdBackup backs a guest up, holds that backup, and makes enough later ones to push it out.
+func (s *simulation) holdBackup() {
+	st := s.newestRecord()
+	in := pickFrom(s, st.Instances.All(), func(in *state.Instance) bool {
+		return s.isIdle(in) && st.Desired.BackupRules(in.Address).HasPlace()
+	})
+	if in == nil {
+		return
+	}
+	backUp := func() { s.ask(plan.Ask{Action: plan.AskBackup, Instance: in.Address}) }
+	backUp()
+	s.followWith(func() {
+		if all := s.newestRecord().BackupsOf(in.UUID); len(all) > 0 {
+			s.ask(plan.Ask{Action: plan.AskHoldBackup, Instance: all[0].Address(), Reason: "evidence"})
+		}
+	}, 1)
+	s.followWith(backUp, 2, 3, 5, 7)
+}
+
+// checkHolds reports a backup that has left the record although it was held, or one that it builds on.
+func (r *recorder) checkHolds(st state.State) {
+	for _, held := range r.last.Backups.All() {
+		if held.Hold == nil {
+			continue
+		}
+		chain, _ := r.last.Chain(held)
+		for _, b := range append(chain, held) {
+			if _, stays := st.Backups.Get(b.ID); !stays {
+				r.sim.failf("I2, custody: the held backup %s has lost %s", held.ID, b.ID)
+			}
+		}
+	}
+}
+
+// interruptBackup asks for a backup, which is to stall, and for a later one that can go on with it.
+func (s *simulation) interruptBackup() {
+	s.mu.Lock()
+	if s.releaseStall == nil {
+		s.releaseStall = &releaseStall{lasts: s.randomDuration(20*time.Second, maxStall)}
+	}
+	s.mu.Unlock()
+	s.backUp()
+	s.followWith(func() {
+		if u := pickFrom(s, s.newestRecord().Unfinished.All(), nil); u != nil {
+			s.ask(plan.Ask{Action: plan.AskBackup, Instance: u.Instance})
+		}
+	}, 2, 6)
+}
+
+// releaseStall is a fault that waits for a backup to store a part or to release its guest. That backup stalls, and
 // meanwhile something happens to the guest, its host or the leader.
 type releaseStall struct {
 	lasts  time.Duration
@@ -102,7 +158,8 @@ type releaseStall struct {
 // stallIfReleased is called after a step is committed. ctx ends when the member stops leading.
 func (s *simulation) stallIfReleased(ctx context.Context, m *member, st state.State, step *state.Step) {
 	op, ok := st.Operations.Get(step.Operation)
-	if !ok || !op.IsReleased() || !strings.HasPrefix(step.Step, state.StepReadPrefix) {
+	hasPart := step.Backups != nil && step.Backups.Unfinished != nil && len(step.Backups.Unfinished.Disks) > 0
+	if !ok || !hasPart && !(op.IsReleased() && strings.HasPrefix(step.Step, state.StepReadPrefix)) {
 		return
 	}
 	s.mu.Lock()
@@ -110,10 +167,13 @@ func (s *simulation) stallIfReleased(ctx context.Context, m *member, st state.St
 	caught := stall != nil && stall.member == nil
 	if caught {
 		stall.member, stall.op = m, *op.WithGuest()
+		if in, ok := st.Instances.Get(string(op.Instance)); ok {
+			stall.op.From = in.Host
+		}
 	}
 	s.mu.Unlock()
 	if caught {
-		s.log("%s stalls in operation %s, which has released %s", m.id, op.ID, op.BackedUp())
+		s.log("%s stalls in operation %s, which backs up %s", m.id, op.ID, op.BackedUp())
 		select {
 		case <-ctx.Done():
 		case <-time.After(stall.lasts):
@@ -121,7 +181,7 @@ func (s *simulation) stallIfReleased(ctx context.Context, m *member, st state.St
 	}
 }
 
-// injectBackupFault acts on a released backup that has stalled, or else sometimes waits for the next one.
+// injectBackupFault acts on a backup that has stalled, or else sometimes waits for the next one.
 func (s *simulation) injectBackupFault() {
 	s.mu.Lock()
 	stall := s.releaseStall
@@ -135,7 +195,7 @@ func (s *simulation) injectBackupFault() {
 	if !isCaught {
 		return
 	}
-	if now, ok := s.newestRecord().Operations.Get(stall.op.ID); !ok || !now.IsStoring() {
+	if now, ok := s.newestRecord().Operations.Get(stall.op.ID); !ok || now.Phase.Final() || now.IsStored() {
 		return
 	}
 	deeds := s.deedsBesideBackup(stall)

@@ -52,6 +52,7 @@ func (s *simulation) chores() []func() {
 		s.backUp, s.backUp, s.backUp, s.restoreBackup, s.restoreBackup, s.restoreBackup,
 		func() { s.tendBackup(plan.AskVerifyBackup) }, func() { s.tendBackup(plan.AskDiscardBackup) },
 		s.backUpOrRestoreVolume, s.backUpOrRestoreVolume, s.backUpAroundMove, s.backUpAroundMove,
+		s.holdBackup, s.holdBackup, func() { s.tendBackup(plan.AskReleaseBackup) }, s.interruptBackup, s.interruptBackup,
 		s.scanBackups, s.revertReplacement, s.revertReplacement, s.undelete, s.undelete, s.purge,
 		s.restoreFromTrash, s.restoreFromTrash,
 		s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient, s.actAsClient,
@@ -71,6 +72,9 @@ func (s *simulation) doChore() {
 	if len(s.round) == 0 {
 		s.round = append(s.chores(), s.tpmChores()...)
 		s.random.Shuffle(len(s.round), func(i, j int) { s.round[i], s.round[j] = s.round[j], s.round[i] })
+		if s.fullEvery == 1 { // Only then are many backups pruned within an hour.
+			s.followWith(s.holdBackup, 0, 10)
+		}
 	}
 	chore := s.round[0]
 	s.round = s.round[1:]

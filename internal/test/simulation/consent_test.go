@@ -232,7 +232,7 @@ func (r *recorder) describeRestore(st state.State, op *state.Operation, in *stat
 		id := identifyDisks(in.UUID, in.Disks)[p.To.Index]
 		at := slices.IndexFunc(source.Disks, func(d state.BackupDisk) bool { return sourceID(source.UUID, d) == id })
 		if at < 0 || strings.Contains(op.Backup.Disk, "=") { // Otherwise a disk must get its own copy.
-			at = slices.Index(source.Disks, p.From)
+			at = slices.IndexFunc(source.Disks, func(d state.BackupDisk) bool { return d.Path == p.From.Path })
 		}
 		d := contents[at]
 		d.ID = id

@@ -21,7 +21,7 @@ const fromTrash = "restore from the trash"
 
 // everyOperation returns the names of all actions, in each of their kinds.
 func everyOperation() []string {
-	names := []string{incrementalBackup, comparedBackup, poolBackup, folderBackup, revertedMigration, fromTrash}
+	names := []string{incrementalBackup, comparedBackup, resumedBackup, poolBackup, folderBackup, revertedMigration, fromTrash}
 	names = append(names, replicaCoverage()...)
 	sequences := operation.Steps()
 	for _, seq := range sequences {

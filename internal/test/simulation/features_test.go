@@ -17,6 +17,7 @@ type features struct {
 	// snapshotPercent is that of the steps which take, restore or delete a snapshot of one of a few guests.
 	snapshotPercent int
 	fullEvery       int // with 0, chains of backups are open
+	stride          int // the blocks in a part of a backup or a replica; with 0, disks are copied whole
 	priorities      int // turns the priorities of the blocks
 
 	hasTenants, isWatched, repairsAll bool
@@ -47,7 +48,8 @@ func drawFeatures(seed uint64) features {
 		editPercent:     drawFeature(seed, "edits", 30, 12, 4),
 		chorePercent:    drawFeature(seed, "chores", 0, 25, 50, 75),
 		snapshotPercent: drawFeature(seed, "snapshots", 0, 0, 25, 70),
-		fullEvery:       drawFeature(seed, "full_every", 3, 0, 0),
+		fullEvery:       drawFeature(seed, "full_every", 3, 0, 0, 1),
+		stride:          drawFeature(seed, "stride", 0, 2, 3),
 		priorities:      drawFeature(seed, "priorities", 0, 1, 2),
 
 		hasTenants: has("tenants", 5), isWatched: has("watcher", 5), repairsAll: has("auto_apply", 5),

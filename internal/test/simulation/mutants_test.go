@@ -66,6 +66,7 @@ var symptoms = map[string]symptom{
 	"hide_interruption":       {finding: surprise},
 	"ignore_autostart":        {strayGuest, func(f features) bool { return f.hasAutostart && hasChores(f) }},
 	"ignore_higher":           {finding: `^I1: the record is behind`},
+	"ignore_hold":             {`^I2, custody: the held backup`, func(f features) bool { return hasChores(f) && f.fullEvery == 1 }},
 	"ignore_return":           {finding: `is still fenced`},
 	"lose_event":              {finding: `nobody started it`},
 	"merge_into_needed_base":  {`^I2, (true copies: the snapshot|custody)`, func(f features) bool { return f.snapshotPercent > 0 }},
@@ -88,6 +89,7 @@ var symptoms = map[string]symptom{
 	"trust_old_copy":         {lostWrite, hasChores},
 	"trust_old_leader":       {finding: falseFence},
 	"trust_one_supply":       {finding: falseFence},
+	"trust_unfinished":       {`^I2, true copies: backup`, func(f features) bool { return hasChores(f) && f.stride > 0 }},
 	"undo_deletes_used_disk": {finding: `^I2, custody.* is in no file`},
 }
 

@@ -57,6 +57,9 @@ func (r *recorder) follow(st state.State) {
 		return judge.Copy{Name: name, IsGone: true}
 	})
 	e.Consents = append(r.followOperations(st), r.followDiscards(st)...)
+	if !e.Cause.IsDisaster {
+		r.checkHolds(st)
+	}
 	r.last = st
 	if len(e.Holdings)+len(e.Copies)+len(e.Consents) > 0 {
 		r.sim.history.add(e)

@@ -126,7 +126,7 @@ func (s *simulation) findLaggingReplicas(since time.Time) (all []string) {
 			}
 		case r == nil:
 			all = append(all, fmt.Sprintf("%s has no replica", in.Address))
-		case !r.Copy.Covers(in) || r.Copy.Host != r.Host || r.Copy.At.Before(since):
+		case !r.Copy.Covers(in.ReplicatedDisks()) || r.Copy.Host != r.Host || r.Copy.At.Before(since):
 			all = append(all, fmt.Sprintf("the replica of %s on %s is %+v", in.Address, r.Host, r.Copy))
 		}
 	}

@@ -18,6 +18,7 @@ import (
 var replicaMethods = []string{
 	"BackUpDisks", "CopyDisk", "SendVolume", "MergeLayer", "MergeLayer", "MarkFile", "AddLayers", "CommitLayer",
 	"ListMarks", "DropMarks", "EndCopy", "CreateVolume", "DeleteVolume", "StatFiles", "CopyRange", "SumRange",
+	"CopyStride", "MarkRanges",
 }
 
 // These are the points of a round, or of a move onto a replica, at which a leader may stall.

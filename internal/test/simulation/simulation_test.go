@@ -109,7 +109,7 @@ func newSimulation(t testing.TB, seed uint64, f features) *simulation {
 			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
 			Shutdown: 4 * time.Second, Freeze: 2 * time.Second, Switch: time.Second, SwitchWait: 20 * time.Second,
 			CephWait: 30 * time.Second, GroupChange: 300 * time.Millisecond,
-			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
+			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed, Stride: f.stride,
 		}),
 	}
 	s.history, s.recorder = newHistory(s.began), newRecorder(s)

@@ -41,6 +41,7 @@ func PlanDue(
 		return
 	}
 	warnBandwidth(given, out)
+	warnKeptLess(given, out)
 	if warnProblems(given, out); given.Leaves(plan.ReasonBackup) {
 		return
 	}
@@ -222,9 +223,10 @@ func planCopy(given *input.Given, out *draft.Draft, b *dueCopy, address spec.Add
 	var details []string
 	if !b.want.Backup.HasPlace() {
 		op = snapshot.ScheduledOperation(address, b.want.Backup, b.have.UUID, reason)
-	} else if job, ok := backupJobOf(given, out, b.want); ok {
+	} else if job, ok := backupJobOf(given, out, b.want, b.have); ok {
 		op, details = state.BackupOperation(job, reason), []string{describeCopy(b.want, b.have, job)}
 		op.Backup.Full = b.full
+		details = append(details, describePushedOut(given, b.have, b.want.Backup, job)...)
 	} else {
 		return
 	}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
@@ -15,19 +16,30 @@ import (
 )
 
 // backupJobOf returns the job that backs up an instance. On failure it adds an error.
-func backupJobOf(given *input.Given, out *draft.Draft, in *spec.Instance) (*state.BackupJob, bool) {
+func backupJobOf(given *input.Given, out *draft.Draft, in *spec.Instance, have *state.Instance) (*state.BackupJob, bool) {
 	job, err := newBackupJob(given.Index, in.Backup, in.Address.Tenant())
 	if err != nil {
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: in.Address, Source: in.Source,
 			Summary: fmt.Sprintf("%s can't be backed up: %s", in.Address, err)})
+		return nil, false
 	}
-	return job, err == nil
+	for _, d := range have.AttachedVolumes() {
+		if given.IsLeftOutOfBackups(d) && d.Volume.Address != in.Address {
+			job.Without = append(job.Without, d.Volume.UUID)
+		}
+	}
+	return job, true
 }
 
 func describeCopy(want *spec.Instance, have *state.Instance, job *state.BackupJob) string {
-	text := phrase.Count(len(have.BackedUpDisks()), "disk", "disks") + " to " + describePlaces(want.Backup, job)
+	text := phrase.Count(len(have.BackedUpDisks())-len(job.Without), "disk", "disks") + " to " + describePlaces(want.Backup, job)
 	if lacked := have.UncopiedDevices(); lacked != "" {
 		text += ", without " + lacked
+	}
+	for _, d := range have.AttachedVolumes() {
+		if slices.Contains(job.Without, d.Volume.UUID) {
+			text += ", without " + string(d.Volume.Address.Local())
+		}
 	}
 	return text
 }
@@ -49,9 +61,10 @@ func OnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 		guard.ReportWrongPower(out, inst, "be backed up", "there")
 		return
 	}
-	if job, ok := backupJobOf(given, out, inst.Want); ok && !guard.RefuseObstacle(out, inst, state.CanCopyDisks) {
+	if job, ok := backupJobOf(given, out, inst.Want, inst.Have); ok && !guard.RefuseObstacle(out, inst, state.CanCopyDisks) {
 		job.Asked = true
 		j := out.Perform(inst, state.BackupOperation(job, draft.AskReason(ask)), plan.ActSnapshotOrBackup)
 		j.Change.Details = []string{"a backup of " + describeCopy(inst.Want, inst.Have, job)}
+		j.Change.Details = append(j.Change.Details, describePushedOut(given, inst.Have, inst.Want.Backup, job)...)
 	}
 }

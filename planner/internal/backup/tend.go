@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/advise"
 	"github.com/novaplan/novaplan/internal/phrase"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/input"
@@ -16,9 +17,11 @@ import (
 // listHint ends the messages about a backup that was not found.
 const listHint = "`novaplan backup list` shows what there is, and backup scan adds those of a folder or pool."
 
-// TendOnRequest plans the commands that verify, discard and look for backups.
+// TendOnRequest plans the commands that verify, hold, release, discard and look for backups.
 func TendOnRequest(given *input.Given, out *draft.Draft) {
 	tend(given, out, plan.AskVerifyBackup, state.VerifyBackups, plan.ActVerifyBackup)
+	tend(given, out, plan.AskHoldBackup, state.HoldBackups, plan.ActHoldBackup)
+	tend(given, out, plan.AskReleaseBackup, state.ReleaseBackups, plan.ActReleaseBackup)
 	tend(given, out, plan.AskDiscardBackup, state.DiscardBackups, plan.ActDiscard)
 	for i := range given.Options.Asks {
 		if ask := &given.Options.Asks[i]; ask.Action == plan.AskScanBackups {
@@ -36,13 +39,9 @@ func tend(given *input.Given, out *draft.Draft, action plan.AskAction, kind stat
 		if ask.Action != action {
 			continue
 		}
-		b, ok := given.State.Backups.Get(ask.Instance.Label())
-		if !ok || b.Address() != ask.Instance {
-			out.Fail(plan.Message{Code: plan.CodeNoInstance, Address: ask.Instance, Blocks: true,
-				Summary: fmt.Sprintf("there is no %s", ask.Instance), Detail: []string{listHint}})
-		} else if !named[b.ID] {
-			named[b.ID] = true
-			job.Subject, job.IDs, change.Reason = b.Address(), append(job.IDs, b.ID), draft.AskReason(ask)
+		if id := ask.Instance.Label(); !named[id] && checkTended(given.State, out, ask) {
+			named[id] = true
+			job.Subject, job.IDs, job.Note, change.Reason = ask.Instance, append(job.IDs, id), ask.Reason, draft.AskReason(ask)
 		}
 	}
 	if len(job.IDs) == 0 {
@@ -60,14 +59,51 @@ func tend(given *input.Given, out *draft.Draft, action plan.AskAction, kind stat
 		}
 		change.Details = append(change.Details, describeDiscard(given.State, job.IDs)...)
 	}
+	if kind == state.HoldBackups {
+		change.Details = slices.Insert(change.Details, 0, "with all that it builds on, until an admin releases it")
+	}
+	if kind == state.ReleaseBackups {
+		change.Details = slices.Insert(change.Details, 0, "the next backup of its guest may then delete it")
+	}
 	addTending(out, kind, job, change)
+}
+
+// checkTended reports whether a command can do its work on the backup that it names. Otherwise it adds an error.
+func checkTended(st state.State, out *draft.Draft, ask *plan.Ask) bool {
+	refuse := func(code, summary, detail string) bool {
+		out.Fail(plan.Message{Code: code, Address: ask.Instance, Blocks: true, Summary: summary, Detail: []string{detail}})
+		return false
+	}
+	b, ok := st.Backups.Get(ask.Instance.Label())
+	if !ok || b.Address() != ask.Instance {
+		u := st.UnfinishedWithID(ask.Instance.Label())
+		if u == nil || u.Address() != ask.Instance || ask.Action != plan.AskDiscardBackup {
+			return refuse(plan.CodeNoInstance, fmt.Sprintf("there is no %s", ask.Instance), listHint)
+		}
+		for op := range st.Open() {
+			if op.IsBackup() && op.BackedUp() == u.Instance && !op.IsStored() {
+				return refuse(plan.CodeTransition, fmt.Sprintf("%s can't be deleted: a backup is to go on with it", u.ID),
+					"To give it up, run "+advise.Command("cancel %s", op.ID)+" first.")
+			}
+		}
+		return true
+	}
+	switch origin := st.OriginOf(b); {
+	case ask.Action == plan.AskDiscardBackup && b.Hold != nil && origin == nil:
+		return refuse(plan.CodeTransition, fmt.Sprintf("%s can't be deleted: it is %s", b.ID, b.Hold),
+			"An admin can run "+advise.Command("backup release %s", b.ID)+" first.")
+	case (ask.Action == plan.AskHoldBackup || ask.Action == plan.AskReleaseBackup) && origin != nil:
+		return refuse(plan.CodeTransition, fmt.Sprintf("%s belongs to %s, and only that can hold or release it", b.ID, origin),
+			"This fleet never deletes its files.")
+	}
+	return true
 }
 
 // describeDiscard says what becomes of the files of discarded backups.
 func describeDiscard(st state.State, ids []string) (details []string) {
 	foreign := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-		b, _ := st.Backups.Get(id)
-		return st.OriginOf(b) == nil
+		b, isFinished := st.Backups.Get(id)
+		return !isFinished || st.OriginOf(b) == nil
 	})
 	if len(foreign) < len(ids) {
 		details = append(details, "the files are deleted for good")

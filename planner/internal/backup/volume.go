@@ -46,7 +46,8 @@ func backUpVolume(
 	op.Volume, op.From = v, host
 	out.Add(&draft.Job{Op: op, From: -1, To: -1}, &plan.Change{
 		Address: v.Address, Name: v.Address.Short(), Action: plan.ActSnapshotOrBackup, From: host, Reason: op.Reason,
-		Details: []string{"a backup to " + describePlaces(want.Backup, job)},
+		Details: append([]string{"a backup to " + describePlaces(want.Backup, job)},
+			describePushedOut(given, v.AsInstance(), want.Backup, job)...),
 	})
 	return nil
 }

@@ -53,7 +53,7 @@ func (m meter) cargoOf(op *state.Operation) (c cargo) {
 		return m.restoreCargo(op.Backup)
 	case op.SourceSnapshot() != nil:
 		c.addDisk(m.snapshotBytes(op))
-	case op.Backup != nil && op.Kind != state.DiscardBackups:
+	case op.Backup != nil && op.Kind != state.DiscardBackups && op.Kind != state.HoldBackups && op.Kind != state.ReleaseBackups:
 		c.addDisk(m.storedBytes(op.Backup))
 	case op.Action == state.MoveDisks && op.Volume != nil:
 		c.addDisk(m.heldBy(op.Volume))

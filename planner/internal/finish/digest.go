@@ -190,6 +190,9 @@ func (w *hasher) backupJob(job *state.BackupJob, kind state.Kind) {
 	if job.Store.Bucket+job.Store.Key+job.CopyTo.Bucket != "" {
 		w.strings([]string{job.Store.Bucket, job.Store.Key, job.CopyTo.Bucket, job.CopyTo.Key})
 	}
+	if job.Note != "" || len(job.Without) > 0 {
+		w.strings(append([]string{job.Note}, job.Without...))
+	}
 	if job.Snapshot != nil {
 		w.text(job.Snapshot.Disk.Path)
 	}
@@ -232,6 +235,7 @@ func (w *hasher) instance(in *state.Instance) {
 			w.strings([]string{n.IPv6, n.Extra, strconv.Itoa(n.Tag())})
 		}
 		w.flag("slot "+strconv.Itoa(n.Slot), n.Slot != 0)
+		w.flag("disconnected", n.Disconnected)
 	}
 	for _, d := range in.AttachedVolumes() {
 		w.strings([]string{"volume", string(d.Volume.Address), d.Volume.UUID, d.Path})

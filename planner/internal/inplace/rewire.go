@@ -187,6 +187,7 @@ func diffNICs(have, build *state.Instance, from []int) (diffs []plan.AttributeCh
 		for _, d := range []plan.AttributeChange{
 			{Name: "network", Old: string(was.Network), New: string(now.Network)},
 			{Name: "vlan", Old: formatNumber(was.VLAN), New: formatNumber(now.VLAN)},
+			{Name: "connected", Old: strconv.FormatBool(!was.Disconnected), New: strconv.FormatBool(!now.Disconnected)},
 			{Name: "mac", Old: was.MAC, New: now.MAC},
 			{Name: "address", Old: was.IP, New: now.IP}, {Name: "IPv6 address", Old: was.IPv6, New: now.IPv6},
 			{Name: "extra_ips", Old: was.Extra, New: now.Extra}, {Name: model, Old: was.Model, New: now.Model},
@@ -216,6 +217,9 @@ func describeNIC(n state.NIC) string {
 	}
 	if n.Slot != 0 {
 		words = append(words, "slot", formatNumber(n.Slot))
+	}
+	if n.Disconnected {
+		words = append(words, "disconnected")
 	}
 	return strings.Join(slices.AppendSeq(append(words, n.MAC), n.IPs), " ")
 }

@@ -94,3 +94,9 @@ func BackupCandidate(
 	}
 	return c
 }
+
+// IsLeftOutOfBackups reports whether a disk is a volume whose block keeps it out of the backups of its guest.
+func (g *Given) IsLeftOutOfBackups(d state.Disk) bool {
+	v := g.Index.Volumes[d.Volume.Address]
+	return d.IsVolume() && !d.Volume.Boot && v != nil && v.NotInBackups
+}

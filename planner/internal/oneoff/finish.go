@@ -40,7 +40,8 @@ func Finish(given *input.Given, volumes *volume.Ledger, out *draft.Draft) {
 		switch ask := &given.Options.Asks[i]; {
 		case ask.Instance.Kind() == "snapshot" && ask.Download:
 		case ask.Action == plan.AskDiscard, ask.Action == plan.AskVerifyBackup, ask.Action == plan.AskDiscardBackup,
-			ask.Action == plan.AskScanBackups, ask.Action == plan.AskMoveSnapshot:
+			ask.Action == plan.AskScanBackups, ask.Action == plan.AskMoveSnapshot, ask.Action == plan.AskHoldBackup,
+			ask.Action == plan.AskReleaseBackup:
 		case ask.Action == plan.AskUndelete && ask.Instance.Kind() == "volume":
 			volumes.Undelete(ask.Instance)
 		case isAboutVolume(ask):

@@ -42,6 +42,7 @@ func (al *Allocator) Assign(in *spec.Instance, revival *input.Revival) (nics []s
 	former, macs := al.formerNICs(in, revival), al.restoredMACs(in)
 	for i, n := range in.NICs {
 		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model, VLAN: n.VLAN, Slot: n.Slot}
+		nic.Disconnected = n.Disconnected
 		if !al.takeFormerIPs(in, n, &nic, former[i], revival != nil) {
 			return nil, nil, false
 		}

@@ -84,7 +84,7 @@ func IsWired(given *input.Given, in *spec.Instance, have *state.Instance) bool {
 		slices.EqualFunc(InRecordedOrder(in, have.NICs), have.NICs, func(n spec.NIC, nic state.NIC) bool {
 			return n.Network == nic.Network && n.VLAN == nic.VLAN && allows(n.MAC, nic.MAC) &&
 				allows(n.FixedIP, nic.IP) && allows(n.FixedIPv6, nic.IPv6) && ExtraIPs(n) == nic.Extra &&
-				isIPv6Current(given.Index.Networks[n.Network], nic.IPv6, have.Found == nil)
+				n.Disconnected == nic.Disconnected && isIPv6Current(given.Index.Networks[n.Network], nic.IPv6, have.Found == nil)
 		})
 }
 

@@ -99,7 +99,7 @@ func sources(n state.NIC) []string { return slices.AppendSeq(strings.Fields(n.Al
 // addresses must be allocated.
 func (al *Allocator) keep(in *spec.Instance, n spec.NIC, was state.NIC) (state.NIC, automatic) {
 	nic := was
-	nic.Network, nic.Model, nic.VLAN, nic.Slot = n.Network, n.Model, n.VLAN, n.Slot
+	nic.Network, nic.Model, nic.VLAN, nic.Slot, nic.Disconnected = n.Network, n.Model, n.VLAN, n.Slot, n.Disconnected
 	if !allows(n.MAC, was.MAC) {
 		nic.MAC = strings.ToLower(n.MAC)
 	}

@@ -15,10 +15,11 @@ import (
 )
 
 // restoreNewest sets the Restore of a lost instance to its newest backup that is usable without its host, or returns
-// why it can't. Nobody is asked, so only local disks are replaced, none comes empty, and the backup is of this guest.
+// why it can't. Nobody is asked, so only local disks are replaced, and the backup is of this guest. Only a volume that is
+// left out of backups comes empty.
 func restoreNewest(given *input.Given, inst *fleet.Instance) (why string) {
 	for _, b := range given.BackupsOf(inst.Have) {
-		disks, lacking := matchLocalDisks(b, inst.Have.OnItsOwn())
+		disks, lacking := matchLocalDisks(given, b, inst.Have.OnItsOwn())
 		for k, place := range b.Places() {
 			r := &restorer{given: given, out: draft.New(given), inst: inst, source: b,
 				ask: &plan.Ask{Action: plan.AskRestore, Instance: inst.Address(), Disk: disks}}
@@ -51,7 +52,8 @@ func (r *restorer) restoreUnasked(skipped string) (why string) {
 	}
 	restore := r.inst.Restore
 	restore.Details = append(restore.Details, describeLoss(r.given, r.source.At))
-	if len(r.replaced) < len(r.inst.Have.BackedUpDisks()) {
+	have := r.inst.Have.OnItsOwn()
+	if slices.ContainsFunc(have.BackedUpDisks(), func(d state.NamedDisk) bool { return !have.Travels(d.Disk) }) {
 		restore.Details = append(restore.Details, "its shared disks stay as they are")
 	}
 	if skipped != "" {
@@ -61,14 +63,16 @@ func (r *restorer) restoreUnasked(skipped string) (why string) {
 }
 
 // matchLocalDisks lists, as for plan.Ask.Disk, the disks of a backup that stand for local ones, or says which it lacks.
-func matchLocalDisks(b *state.Backup, have *state.Instance) (disks, lacking string) {
+func matchLocalDisks(given *input.Given, b *state.Backup, have *state.Instance) (disks, lacking string) {
 	var names []string
 	for _, d := range have.BackedUpDisks() {
 		if !have.Travels(d.Disk) {
 			continue
 		}
 		at := findDisk(b, have, d)
-		if at < 0 {
+		if at < 0 && given.IsLeftOutOfBackups(d.Disk) {
+			continue
+		} else if at < 0 {
 			return "", explainUnmatched(b, have, d)
 		}
 		names = append(names, b.Disks[at].Name)
@@ -106,7 +110,7 @@ func explainUnreadBackup(given *input.Given, inst *fleet.Instance, replica *stat
 			break
 		}
 		chain, flaw := given.State.Chain(b)
-		if _, lacking := matchLocalDisks(b, inst.Have.OnItsOwn()); flaw != "" || lacking != "" {
+		if _, lacking := matchLocalDisks(given, b, inst.Have.OnItsOwn()); flaw != "" || lacking != "" {
 			continue
 		}
 		var waits string

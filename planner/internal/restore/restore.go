@@ -120,7 +120,7 @@ func (r *restorer) mayComeEmpty(have *state.Instance, d state.NamedDisk) bool {
 	if v := r.given.Index.Volumes[d.Volume.Address]; v != nil && v.Lifecycle.PreventDestroy {
 		return r.refuseProtected(v)
 	}
-	if r.ask.Disk != "" {
+	if r.ask.Disk != "" || r.given.IsLeftOutOfBackups(d.Disk) {
 		return true
 	}
 	var names []string

@@ -139,6 +139,19 @@ func TestRealServer(t *testing.T) {
 			t.Errorf("the deletion says %v, and the list %v, %v", refusal, all, err)
 		}
 	})
+	t.Run("stolen key", func(t *testing.T) {
+		must(t, client.MakeBucket(ctx, "versioned", minio.MakeBucketOptions{}))
+		must(t, client.EnableVersioning(ctx, "versioned"))
+		must(t, client.MakeBucket(ctx, "governed", minio.MakeBucketOptions{ObjectLocking: true}))
+		must(t, client.SetObjectLockConfig(ctx, "governed", new(minio.Governance), new(uint(1)), new(minio.Days)))
+		for name, want := range map[string]bool{s3test.Bucket: false, "versioned": false, "governed": false, "locked": true} {
+			other := at
+			other.Bucket = name
+			if got, err := open(other, s3test.SecretKey).SurvivesTheft(ctx); got != want || err != nil {
+				t.Errorf("the bucket %s survives an admin's key: %v, %v", name, got, err)
+			}
+		}
+	})
 	t.Run("pages", func(t *testing.T) {
 		must(t, b.Put(ctx, "below/f", writing(nil)))
 		for n := range 1005 {

@@ -70,8 +70,12 @@ func (i Inspector) list(ctx context.Context, where state.BackupStore, b *state.B
 
 // lookFor asks a store for the files of backups, which are the newest first.
 func (t *Tender) lookFor(ctx context.Context, where state.BackupStore, backups ...*state.Backup) listing {
+	return t.lookForWith(ctx, where, nil, backups...)
+}
+
+// lookForWith is lookFor with the names of further files.
+func (t *Tender) lookForWith(ctx context.Context, where state.BackupStore, names []string, backups ...*state.Backup) listing {
 	l := listing{soundAt: map[string]time.Time{}}
-	var names []string
 	var next time.Time
 	for _, b := range backups {
 		names, l.soundAt[b.ID] = append(names, backup.FilesOf(b)...), next

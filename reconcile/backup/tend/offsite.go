@@ -105,7 +105,11 @@ func (t *Tender) copyBackup(ctx context.Context, b *state.Backup) error {
 	}}
 	copier := backup.Copier{From: sending, To: t.Verifying(to, b), Commit: t.Record.CommitStep, Steps: t.Record.StepsWith}
 	if err = copier.Copy(ctx, b); err == nil {
-		return t.replaceCopy(ctx, b.ID, where, where)
+		err = t.replaceCopy(ctx, b.ID, where, where)
+		if now, ok := t.Record.State().Backups.Get(b.ID); ok && now.Hold != nil && err == nil { // A later hold finds the copy.
+			err = backup.WriteHold(ctx, to, b.ID, now.Hold)
+		}
+		return err
 	}
 	if ctx.Err() != nil || !errors.Is(err, backup.ErrDamaged) { // The next call goes on with what has arrived.
 		return err

@@ -1,6 +1,7 @@
 package tend
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/advise"
+	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/reconcile/backup"
 )
 
@@ -21,6 +23,12 @@ func (t *Tender) Prune(ctx context.Context, made *state.Backup) error {
 	}
 	if have, ok := st.BackupSubject(made.Instance); ok && have.UUID != made.UUID { // The rules are a successor's.
 		return nil
+	}
+	if mutant.IgnoreHold {
+		for _, held := range st.BackupsOf(made.UUID) {
+			b := *held
+			b.Hold, st.Backups = nil, st.Backups.With(b.ID, &b)
+		}
 	}
 	old, inspector := st.Prunable(made, rules), t.NewInspector()
 	all := st.BackupsOf(made.UUID)
@@ -75,13 +83,16 @@ func (t *Tender) PruneWithoutNew(ctx context.Context, where state.BackupStore, s
 // store may be unmounted, unless an earlier call has begun to delete them.
 func (t *Tender) pruneFiles(ctx context.Context, b *state.Backup) error {
 	if !t.Record.IsPruning(b.ID) {
-		l := t.lookFor(ctx, b.Store, b)
+		l := t.lookForWith(ctx, b.Store, []string{backup.HoldFile(b.ID)}, b)
 		if l.err != nil {
 			return l.err
 		}
 		if !backup.HasAny(l.files, b) {
 			return fmt.Errorf("it is not in %s: mount that, or give it up with %s", b.Store,
 				advise.Command("backup delete %s", b.ID))
+		}
+		if err := t.checkUnheld(ctx, b, l); err != nil && !mutant.IgnoreHold {
+			return err
 		}
 		if err := t.Record.MarkPruning(ctx, b.ID); err != nil {
 			return err
@@ -99,6 +110,15 @@ func (t *Tender) Discard(ctx context.Context, ids []string) error {
 	st := t.Record.State()
 	if b := st.Dependent(ids); b != nil {
 		return fmt.Errorf("%w: %s depends on %s by now", t.ErrInvalid, b.ID, b.Parent)
+	}
+	for _, b := range Lookup(st, ids) {
+		var l listing
+		if st.OriginOf(b) == nil && !t.hasLeftSpec(b.Store) {
+			l = t.lookForWith(ctx, b.Store, []string{backup.HoldFile(b.ID)})
+		}
+		if err := cmp.Or(l.err, t.checkUnheld(ctx, b, l)); err != nil {
+			return err
+		}
 	}
 	for _, id := range ids {
 		if u := st.UnfinishedWithID(id); u != nil {

@@ -57,6 +57,9 @@ func (t *Tender) Scan(ctx context.Context, where state.BackupStore) error {
 			!reflect.DeepEqual(b, known) {
 			err = t.Record.CommitBackups(ctx, &state.BackupNews{Put: []state.Backup{*b}})
 		}
+		if _, isHeld := s.files[backup.HoldFile(id)]; isHeld && err == nil && !slices.Contains(s.locked, id) {
+			err = t.learnHold(ctx, s.store, id)
+		}
 		if err != nil {
 			return err
 		}
@@ -236,7 +239,7 @@ func (s *scanner) withDamage(b state.Backup, damage string) *state.Backup {
 // withOrigin returns the entry for a manifest, with the fleet that the backup belongs to. known may be nil.
 func (s *scanner) withOrigin(m *backup.Manifest, known *state.Backup) state.Backup {
 	b, st := m.Backup, s.Record.State()
-	b.Store, b.Damage, b.Pinned, b.Origin, b.Copies = s.where, "", false, nil, nil
+	b.Store, b.Damage, b.Pinned, b.Origin, b.Copies, b.Hold = s.where, "", false, nil, nil, nil
 	if known != nil {
 		b = *known
 	}

@@ -24,6 +24,8 @@ type Record interface {
 	// MarkPruning commits that the deletion of a backup's files begins, and IsPruning reports whether it did.
 	MarkPruning(ctx context.Context, id string) error
 	IsPruning(id string) bool
+	// IsBeingPruned is IsPruning for any operation that is open.
+	IsBeingPruned(id string) bool
 }
 
 // Stores gives access to the places that keep backups.

@@ -68,6 +68,7 @@ func (s *site) Access() backup.Access {
 	return backup.Access{Spec: s.State().Whole(), Folders: s.folders}
 }
 func (s *site) StepsWith(...string) []string         { return nil }
+func (s *site) IsBeingPruned(id string) bool         { return s.pruning[id] }
 func (s *site) Bandwidth() int64                     { return 0 }
 func (s *site) Warn(message string)                  { s.warnings = append(s.warnings, message) }
 func (s *site) Announce(string) error                { return nil }

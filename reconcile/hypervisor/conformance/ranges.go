@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -17,16 +18,17 @@ func testRanges(t *testing.T, s *suite) {
 	must(t, s.a.CopyVolume(ctx, def.UUID, hypervisor.VolumeCopy{
 		From: hypervisor.Content{Path: data, Format: "raw"}, To: hypervisor.Content{Path: root, Format: "qcow2"},
 	}, nil))
-	sum := func(file, below string) string {
+	sum := func(file string, below ...string) []hypervisor.PieceSum {
 		t.Helper()
-		sum, err := s.a.SumRange(ctx, def.UUID, hypervisor.RangeOfFiles{Path: file, Below: below, Range: whole},
+		sums, err := s.a.SumRange(ctx, def.UUID,
+			hypervisor.RangeOfFiles{Path: file, Below: below, Summed: hypervisor.Summed{Range: whole}},
 			func(_, _ int64) {})
 		must(t, err)
-		return sum
+		return sums
 	}
-	want, empty := sum(root, ""), s.createLayer(t, s.a, "", layerBytes)
-	if s.Compare != nil && sum(empty, "") == want { // Only real files have the data of a filled volume.
-		t.Error("an empty disk has the checksum of a full one")
+	want, empty := sum(root), s.createLayer(t, s.a, "", layerBytes)
+	if len(sum(empty)) > 0 || s.Compare != nil && len(want) == 0 { // Only real files have the data of a filled volume.
+		t.Errorf("an empty disk has the checksums %v, and a full one %v", sum(empty), want)
 	}
 	for _, power := range []string{"off", "running"} {
 		if power == "running" {
@@ -34,8 +36,13 @@ func testRanges(t *testing.T, s *suite) {
 		}
 		copied := hypervisor.RangeCopy{Path: root, To: s.createLayer(t, s.a, "", layerBytes), Range: whole}
 		must(t, s.a.CopyRange(ctx, def.UUID, copied, hypervisor.MarkPrefix+power, nil))
-		if got := sum(empty, copied.To); got != want {
-			t.Errorf("%s: the copy has the checksum %s, and the disk %s", power, got, want)
+		if got := sum(empty, copied.To); !slices.Equal(got, want) {
+			t.Errorf("%s: the copy has the checksums %v, and the disk %v", power, got, want)
+		}
+		copied.To = s.createLayer(t, s.a, "", layerBytes)
+		stride, err := s.a.CopyStride(ctx, hypervisor.OfDomain(def.UUID), copied, layerBytes, nil)
+		if must(t, err); stride.Range != whole || !slices.Equal(sum(copied.To), want) {
+			t.Errorf("%s: the stride %+v has the checksums %v, and the disk %v", power, stride, sum(copied.To), want)
 		}
 		s.wantMarks(t, def.UUID)
 	}

@@ -22,12 +22,22 @@ func (c volumeCopy) mergeInBatches(ctx context.Context, to domainxml.CopierSourc
 	if err := c.commit(ctx, to, bytes); err != nil {
 		return err
 	}
-	files := append([]string{c.From.Path}, c.Below...)
-	slices.Reverse(files)
+	files := c.oldestFirst()
 	if err := c.mirror(ctx, layered(files[:filesPerBatch], nil), to, bytes); err != nil {
 		return err
 	}
-	for batch := range slices.Chunk(files[filesPerBatch:], filesPerBatch) {
+	return c.layOver(ctx, files[filesPerBatch:], to, bytes)
+}
+
+func (c volumeCopy) oldestFirst() []string {
+	files := append([]string{c.From.Path}, c.Below...)
+	slices.Reverse(files)
+	return files
+}
+
+// layOver commits files into the target, batch by batch.
+func (c volumeCopy) layOver(ctx context.Context, files []string, to domainxml.CopierSource, bytes int64) error {
+	for batch := range slices.Chunk(files, filesPerBatch) {
 		from := layered(batch, &to)
 		if err := c.commit(ctx, from, bytes); err != nil {
 			return err
@@ -56,7 +66,7 @@ func (c volumeCopy) commit(ctx context.Context, from domainxml.CopierSource, byt
 	return c.h.withStaging(ctx, copierID(c.id), func(s staging) error {
 		return s.withFile(ctx, "qcow2", bytes, func(overlay domainxml.CopierSource, _ golibvirt.StorageVol) error {
 			overlay.Base, overlay.Sparse = &from, true
-			job := mirrorJob{disks: []domainxml.CopierSource{overlay}, to: c.To.Path, bytes: bytes, begin: begin}
+			job := mirrorJob{disks: []domainxml.CopierSource{overlay}, to: c.To.Path, bytes: bytes, begin: begin, mayWrite: c.MayWrite}
 			return c.h.runMirror(ctx, s.id, job, c.reportJob)
 		})
 	})

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,6 +88,9 @@ func (c volumeCopy) compare(ctx context.Context, disks []domainxml.CopierSource)
 // beginComparison starts to compare two nodes. A compressed increment is compared only where it or its source has
 // clusters. A full copy may have them everywhere, most of them zeros, which a mirror passes faster.
 func (c volumeCopy) beginComparison(ctx context.Context, monitor storagexml.Monitor, original, copied string) error {
+	if len(c.Below) > 0 || c.Onto.Length > 0 {
+		return monitor.CompareChain(original, copied, c.Bytes, cmp.Or(c.Onto, hypervisor.Range{Length: c.Bytes}))
+	}
 	if !c.Compress || c.Full {
 		return monitor.CompareNodes(original, copied, c.Bytes, c.BytesPerSecond)
 	}

@@ -48,6 +48,8 @@ func (h *host) CopyVolume(
 		if err = c.compress(ctx, from); err == nil {
 			err = c.check(ctx, from, to)
 		}
+	case c.Onto.Length > 0:
+		err = c.layOver(ctx, c.oldestFirst(), to, bytes)
 	case len(c.Below) >= filesPerBatch:
 		err = c.mergeInBatches(ctx, to, bytes)
 	default:
@@ -58,7 +60,8 @@ func (h *host) CopyVolume(
 
 // mirror gives the target the content of a disk, and checks it.
 func (c volumeCopy) mirror(ctx context.Context, from, to domainxml.CopierSource, bytes int64) error {
-	job := mirrorJob{bytes: bytes, skipsHoles: c.isBlank && c.Bytes > 0 && hypervisor.TypeOf(from.Path).Traits().Thin}
+	job := mirrorJob{bytes: bytes, mayWrite: c.MayWrite}
+	job.skipsHoles = c.isBlank && c.Bytes > 0 && hypervisor.TypeOf(from.Path).Traits().Thin
 	// A job that skips holes is steered from outside the copier's session.
 	apart := c.h.apartIfOnCeph(ctx, "", from.Path)
 	err := c.h.withStaging(ctx, copierID(c.id), func(s staging) error {
@@ -138,10 +141,11 @@ func (h *host) copyByMirror(
 
 // mirrorJob is a job that writes the first disk of a copier into a volume.
 type mirrorJob struct {
-	disks []domainxml.CopierSource
-	to    string
-	bytes int64
-	begin func(*golibvirt.Libvirt, golibvirt.Domain) error
+	disks    []domainxml.CopierSource
+	to       string
+	bytes    int64
+	begin    func(*golibvirt.Libvirt, golibvirt.Domain) error
+	mayWrite func() error // see hypervisor.VolumeCopy; it may be nil
 	// skipsHoles says that the volume is a blank qcow2 file, in which a mirror would note each hole as zeros.
 	skipsHoles bool
 }
@@ -160,6 +164,11 @@ func (h *host) runMirror(
 		}
 		if err := checkBaseFits(rpc, dom, from); err != nil {
 			return err
+		}
+		if job.mayWrite != nil {
+			if err := job.mayWrite(); err != nil {
+				return err
+			}
 		}
 		if isDone, err := h.pushData(ctx, rpc, dom, job, progress); isDone || err != nil {
 			return err

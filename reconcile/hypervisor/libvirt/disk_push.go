@@ -1,9 +1,11 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -29,6 +31,8 @@ type pushing struct {
 	dom    golibvirt.Domain
 	copies []backupCopy
 	socket string // of the job's NBD server, if it is in pull mode
+	// stride, unless it is nil, limits the only copy. It has what was copied afterwards.
+	stride *hypervisor.CopiedStride
 }
 
 // preparePush chooses the job for vetted copies. All that may skip their holes do so if one of them is large.
@@ -130,7 +134,8 @@ func (p *pushing) fill(ctx context.Context, disks []hypervisor.DiskCopy, progres
 		var layout *diskstream.Layout
 		err := p.h.withExport(ctx, uuidText(p.dom.UUID), p.socket, c.dev, withAllocation, func(export *nbd.Client) error {
 			layout = diskstream.NewLayout(export.Size())
-			return cacheData(ctx, export, layout, sumOfLimits(disks), progress)
+			whole := &hypervisor.CopiedStride{Range: hypervisor.Range{Length: export.Size()}, Data: math.MaxInt64}
+			return cacheData(ctx, export, layout, cmp.Or(p.stride, whole), sumOfLimits(disks), progress)
 		})
 		if err == nil && layout.DataBytes() > 0 {
 			err = p.checkCached(ctx, c, layout.LastData())
@@ -171,11 +176,11 @@ func (p *pushing) checkCached(ctx context.Context, c backupCopy, offset int64) e
 	})
 }
 
-// cacheData finds the data of an export, and has QEMU copy it into the export's file, at a speed unless that is 0. It
-// leaves alone what the file has already.
+// cacheData finds the data of a stride of an export, and has QEMU copy it into the export's file, at a speed unless
+// that is 0. It leaves alone what the file has already.
 func cacheData(
-	ctx context.Context, export *nbd.Client, layout *diskstream.Layout, bytesPerSecond int64,
-	progress func(hypervisor.JobProgress),
+	ctx context.Context, export *nbd.Client, layout *diskstream.Layout, stride *hypervisor.CopiedStride,
+	bytesPerSecond int64, progress func(hypervisor.JobProgress),
 ) error {
 	reported := time.Now()
 	report := func(done, total int64) {
@@ -184,7 +189,7 @@ func cacheData(
 			reported = time.Now()
 		}
 	}
-	if err := layout.FindUncached(export, func(scanned int64) { report(scanned, export.Size()) }); err != nil {
+	if err := layout.FindUncached(export, stride, func(scanned int64) { report(scanned, export.Size()) }); err != nil {
 		return err
 	}
 	total, due, last := layout.DataBytes(), time.Now(), int64(0)

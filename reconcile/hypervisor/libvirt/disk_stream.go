@@ -82,7 +82,8 @@ func (s *streaming) vet(d bitmaps) error {
 			return err
 		}
 		for n, disk := range s.disks {
-			if s.copies[n].resumed = resumed[n].since; disk.Resume != nil && resumed[n].since == "" {
+			s.copies[n].resumed = resumed[n].since
+			if disk.Resume != nil && resumed[n].since == "" {
 				s.copies[n].since = ""
 			}
 		}

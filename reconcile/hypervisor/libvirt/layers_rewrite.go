@@ -154,16 +154,20 @@ func (d bitmaps) flush(disk domainxml.LiveDisk) error {
 	return d.rpc.DomainResume(d.dom)
 }
 
-// passMarksUp completes the marks of a disk's topmost file with the parts that its backing file has, which a pull would
-// leave behind. A mark that can't be completed is dropped.
+// passMarksUp completes the marks of a disk's topmost file with the parts that its backing files have, which a pull or
+// a migration would leave behind. A mark that can't be completed is dropped.
 func (d bitmaps) passMarksUp(disk domainxml.LiveDisk, nodes map[string][]bitmap) error {
-	base := disk.Backing[0].Node()
 	for _, b := range nodes[disk.Node] {
-		if !slices.ContainsFunc(nodes[base], func(below bitmap) bool { return below.Name == b.Name }) {
+		var parts []arguments
+		for _, base := range disk.Backing {
+			if slices.ContainsFunc(nodes[base.Node()], func(below bitmap) bool { return below.Name == b.Name }) {
+				parts = append(parts, arguments{"node": base.Node(), "name": b.Name})
+			}
+		}
+		if len(parts) == 0 {
 			continue
 		}
-		err := d.run("block-dirty-bitmap-merge",
-			arguments{"node": disk.Node, "target": b.Name, "bitmaps": []arguments{{"node": base, "name": b.Name}}})
+		err := d.run("block-dirty-bitmap-merge", arguments{"node": disk.Node, "target": b.Name, "bitmaps": parts})
 		if err != nil && unlessRefused(err) == nil {
 			err = d.run("block-dirty-bitmap-remove", arguments{"node": disk.Node, "name": b.Name})
 		}

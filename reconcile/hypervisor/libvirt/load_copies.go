@@ -94,6 +94,11 @@ func (*Driver) MergeCopies(
 	return err
 }
 
+// SumCopies implements hypervisor.Merger.
+func (*Driver) SumCopies(bytes int64, copies []hypervisor.OpenCopy, s hypervisor.Summed) ([]hypervisor.PieceSum, error) {
+	return flatten.NewReader(bytes, copies).Sum(s)
+}
+
 // OpenCopies implements hypervisor.Merger.
 func (*Driver) OpenCopies(bytes int64, copies []hypervisor.OpenCopy) io.ReaderAt {
 	return flatten.NewReader(bytes, copies)

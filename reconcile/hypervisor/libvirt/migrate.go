@@ -39,7 +39,8 @@ func (h *host) Migrate(
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	if err := h.dropMarks(ctx, dom, args.disks); err != nil {
+	args.bitmapBytes, err = h.dropMarks(ctx, dom, args.disks, req.KeptMarks)
+	if err != nil {
 		return h.failRead(action, err)
 	}
 	err = h.performMigration(ctx, dom, args, progress)
@@ -53,6 +54,8 @@ type migrationArgs struct {
 	flags  golibvirt.DomainMigrateFlags
 	source migrationSource
 	disks  migratedDisks
+	// bitmapBytes is what QEMU counts for the marks that go along; see bitmapAllowance.
+	bitmapBytes int64
 }
 
 func (h *host) performMigration(
@@ -65,9 +68,14 @@ func (h *host) performMigration(
 		}
 		reopen = nil
 	}
+	allowance, err := h.allowForBitmaps(ctx, dom, args.bitmapBytes)
+	if err != nil {
+		return err
+	}
+	defer allowance.end(ctx)
 	var watch sync.WaitGroup
 	watching, stop := context.WithCancel(ctx)
-	watch.Go(func() { h.watchMigration(watching, dom, reopen, progress) })
+	watch.Go(func() { h.watchMigration(watching, dom, reopen, allowance, progress) })
 	defer func() { stop(); watch.Wait() }()
 	return h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
 		if err := activateDisks(s.rpc, dom); err != nil {

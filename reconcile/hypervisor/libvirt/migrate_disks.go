@@ -19,11 +19,11 @@ import (
 // Left to itself, QEMU counts a disk's holes against the bandwidth, and QEMU 10 allocates them in a raw copy. Both end
 // if it may discard on its connection to the destination, and in the copy.
 type migratedDisks struct {
-	standAlone   bool     // they are to be flattened, but a copy of their own clusters is complete
-	qcow2Nodes   []string // these may have bitmaps
-	skipHoles    []string // the devices whose connection should allow discards
-	sparseRaw    []string // the devices whose copy should allow them too
-	preallocated []string // the devices whose holes arrive as zeros
+	standAlone   bool             // they are to be flattened, but a copy of their own clusters is complete
+	qcow2Nodes   map[string]int64 // these may have bitmaps; each has the size of its disk
+	skipHoles    []string         // the devices whose connection should allow discards
+	sparseRaw    []string         // the devices whose copy should allow them too
+	preallocated []string         // the devices whose holes arrive as zeros
 }
 
 // detectZeroesSince is the first libvirt that can be told to allow discards on the connection.
@@ -72,7 +72,10 @@ func (m *migratedDisks) add(dev string, disk domainxml.LiveDisk, f *imageFile, r
 	// Before version 3, a cluster that the guest zeroes is deallocated, and would keep the data of an earlier try.
 	m.standAlone = m.standAlone && disk.StandsAlone && f.header.Version >= 3
 	if disk.Format == "qcow2" {
-		m.qcow2Nodes = append(m.qcow2Nodes, disk.Node)
+		if m.qcow2Nodes == nil {
+			m.qcow2Nodes = map[string]int64{}
+		}
+		m.qcow2Nodes[disk.Node] = f.Bytes
 	}
 	if f.isPreallocated() {
 		m.preallocated = append(m.preallocated, dev)
@@ -105,20 +108,40 @@ func (h *host) cutDiskConnections(ctx context.Context, dom golibvirt.Domain) err
 	return h.monitor(ctx, dom).Execute(fmt.Sprintf(`{"execute":"yank","arguments":{"instances":%s}}`, list), &struct{}{})
 }
 
-// dropMarks removes our bitmaps from the disks. libvirt would migrate them, and QEMU never switches over while 16 MiB
-// for each TiB of their virtual size don't fit into the downtime. They are of no use in the copies.
-func (h *host) dropMarks(ctx context.Context, dom golibvirt.Domain, disks migratedDisks) error {
+// dropMarks removes our bitmaps from the disks, but those that are kept, because libvirt migrates all. It returns the
+// bytes that QEMU counts for the kept ones.
+func (h *host) dropMarks(
+	ctx context.Context, dom golibvirt.Domain, disks migratedDisks, kept []string,
+) (int64, error) {
 	if len(disks.qcow2Nodes) == 0 {
-		return nil
+		return 0, nil
 	}
-	err := h.onBitmaps(ctx, dom, func(d bitmaps) error {
-		return d.dropWhere(func(node string, _ bitmap) bool { return slices.Contains(disks.qcow2Nodes, node) })
+	bytes, err := queryPatiently(ctx, h, func(rpc *golibvirt.Libvirt) (bytes int64, err error) {
+		d := bitmaps{rpc, dom}
+		live, nodes, err := d.listDisks()
+		for _, disk := range live {
+			if _, isCopied := disks.qcow2Nodes[disk.Node]; isCopied && err == nil {
+				err = d.passMarksUp(disk, nodes)
+			}
+		}
+		if err != nil { // A part of a mark would pass for the whole.
+			return 0, fmt.Errorf("%w: the bitmaps can't be prepared: %v", hypervisor.ErrRefused, err)
+		}
+		err = d.dropWhere(func(node string, b bitmap) bool {
+			size, isCopied := disks.qcow2Nodes[node]
+			stays := slices.Contains(kept, b.Name) && !b.Inconsistent
+			if stays && isCopied {
+				bytes += size / markGranularity
+			}
+			return isCopied && !stays
+		})
+		return bytes, err
 	})
 	if reply.Is(err) { // A host may deny access to the monitor, and most disks have no bitmap.
 		h.opts.Logger.Warn("the bitmaps of backups may hold up a migration", "error", err)
-		return nil
+		return 0, nil
 	}
-	return err
+	return bytes, err
 }
 
 // allowDiscards reopens the connections of a running migration's disks so that they allow discards, which a libvirt

@@ -22,7 +22,8 @@ const (
 // watchMigration polls a migration over the shared connection and reports its progress, until ctx ends. reopen lists
 // the devices for allowDiscards.
 func (h *host) watchMigration(
-	ctx context.Context, dom golibvirt.Domain, reopen []string, progress func(hypervisor.JobProgress),
+	ctx context.Context, dom golibvirt.Domain, reopen []string, allowance bitmapAllowance,
+	progress func(hypervisor.JobProgress),
 ) {
 	for tries, idle := 0, 0; pause(ctx, progressInterval); {
 		running, err := h.readJobAndPause(ctx, dom)
@@ -35,6 +36,9 @@ func (h *host) watchMigration(
 		}
 		if job.Phase == hypervisor.CopyingDisks && tries < discardTries {
 			reopen, tries = h.allowDiscards(ctx, dom, reopen), tries+1
+		}
+		if job.Phase == hypervisor.CopyingMemory && !running.isGuestPaused {
+			allowance.fit(ctx, job.BytesPerSecond)
 		}
 		if !running.isGuestPaused || job.BytesRemaining > 0 {
 			idle = 0
@@ -64,4 +68,49 @@ func (h *host) setDowntime(ctx context.Context, dom golibvirt.Domain, ms uint64)
 		}
 		return rpc.DomainMigrateSetMaxDowntime(dom, defaultDowntimeMs, 0)
 	})
+}
+
+// bitmapAllowance lets a migration with bitmaps switch over. QEMU counts a byte for each of their bits, 16 MiB for each
+// TiB of a disk, as data that must fit into the downtime. It sends at most an eighth of that. So the downtime gets the
+// time for those bytes added, which leaves the guest's memory as much as before. The zero value changes nothing.
+type bitmapAllowance struct {
+	h     *host
+	dom   golibvirt.Domain
+	bytes int64
+	ms    uint64 // the downtime without it
+}
+
+// usualSpeed is taken for that of a migration until it is known, in bytes a second.
+const usualSpeed = 100 << 20
+
+func (h *host) allowForBitmaps(ctx context.Context, dom golibvirt.Domain, bytes int64) (a bitmapAllowance, err error) {
+	if bytes == 0 {
+		return a, nil
+	}
+	a.ms, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.DomainMigrateGetMaxDowntime(dom, 0) })
+	if err == nil {
+		a.h, a.dom, a.bytes = h, dom, bytes
+		a.fit(ctx, usualSpeed)
+	}
+	return a, err
+}
+
+// fit sets the downtime for the present speed. A low one means that no memory is left to send.
+func (a bitmapAllowance) fit(ctx context.Context, bytesPerSecond int64) {
+	if a.bytes > 0 && bytesPerSecond > 0 {
+		a.set(ctx, min(a.ms+uint64(a.bytes*1000/bytesPerSecond), unlimitedDowntimeMs))
+	}
+}
+
+// end takes the allowance back from a guest that has stayed. It leaves it to a migration that outlasts its caller.
+func (a bitmapAllowance) end(ctx context.Context) {
+	if a.bytes > 0 && ctx.Err() == nil {
+		a.set(ctx, a.ms)
+	}
+}
+
+func (a bitmapAllowance) set(ctx context.Context, ms uint64) {
+	if err := a.h.setDowntime(ctx, a.dom, ms); err != nil {
+		a.h.opts.Logger.Debug("can't set the downtime of a migration with bitmaps", "error", err)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -86,12 +87,13 @@ func (g *replicatedGuest) sumOfGuest(r hypervisor.Range) string {
 	began, copied := time.Now(), hypervisor.RangeCopy{Path: g.disk, To: g.create(g.here, ""), Range: r}
 	must(g.T, g.here.CopyRange(g.Context(), g.def.UUID, copied, hypervisor.MarkPrefix+rand.Text(), nil))
 	copying := time.Since(began)
-	sum, err := g.sum(g.here, hypervisor.RangeOfFiles{Path: g.create(g.here, ""), Below: copied.To, Range: r})
+	sum, err := g.sum(g.here, hypervisor.RangeOfFiles{Path: g.create(g.here, ""), Below: []string{copied.To}, Range: r})
 	must(g.T, err)
 	g.Logf("%+v is copied in %s, and summed in %s", r, copying, time.Since(began)-copying)
 	return sum
 }
 
 func (g *replicatedGuest) sum(on *layerHost, r hypervisor.RangeOfFiles) (string, error) {
-	return on.SumRange(g.Context(), g.def.UUID, r, func(_, _ int64) {})
+	sums, err := on.SumRange(g.Context(), g.def.UUID, r, func(_, _ int64) {})
+	return fmt.Sprintf("%x", sums), err
 }

@@ -271,7 +271,7 @@ func TestChunksArriveAsTheyWereSent(t *testing.T) {
 		u.to = transferred{path: "/pool/data", length: c.had}
 		var got bytes.Buffer
 		err := cmp.Or(u.run(file.way()),
-			download(t.Context(), file.way(), int64(len(file.content)), newStreamWriter(&got, nil)))
+			download(t.Context(), file.way(), 0, int64(len(file.content)), newStreamWriter(&got, nil)))
 		if err != nil || !bytes.Equal(got.Bytes(), want) || file.written != c.written {
 			t.Errorf("%+v: %d bytes after writing %d: %v", c, got.Len(), file.written, err)
 		}

@@ -162,7 +162,7 @@ func (c *conn) findDifferences(
 	}
 	for i, value := range full.data {
 		var was hypervisor.ClusterSum
-		if _, err := earlier.Sums.ReadAt(was[:], int64(i*len(was))); err != nil {
+		if _, err := earlier.Sums.ReadAt(was[:], offsetOfBlock(i, d.Bytes)/hypervisor.ClusterBytes*int64(len(was))); err != nil {
 			return 0, false, err
 		}
 		if was != sumOfBlock(value) {
@@ -177,12 +177,6 @@ func (c *conn) findDifferences(
 
 // sendParts sends blocks in one file, or in several of which the first covers at least so many.
 func (c *conn) sendParts(ctx context.Context, d hypervisor.DiskStream, data Data, adds bool, first int) error {
-	offsetOf := func(block int) int64 {
-		if block == diskBlocks {
-			return d.Bytes
-		}
-		return int64(block) * (d.Bytes / diskBlocks)
-	}
 	for begin, end := 0, 0; begin < diskBlocks; begin = end {
 		for left := c.world.opts.Stride; end < diskBlocks; end++ {
 			if data[end] != 0 {
@@ -196,7 +190,8 @@ func (c *conn) sendParts(ctx context.Context, d hypervisor.DiskStream, data Data
 			return err
 		}
 		part := hypervisor.Part{
-			Offset: offsetOf(begin), End: offsetOf(end), Length: file.length, IsEmpty: file.data == Data{}, Adds: adds,
+			Offset: offsetOfBlock(begin, d.Bytes), End: offsetOfBlock(end, d.Bytes),
+			Length: file.length, IsEmpty: file.data == Data{}, Adds: adds,
 		}
 		if err := d.Save(part, func(w io.Writer) error { return c.sendCopy(ctx, d, file, w) }); err != nil {
 			return err
@@ -207,8 +202,9 @@ func (c *conn) sendParts(ctx context.Context, d hypervisor.DiskStream, data Data
 
 func (c *conn) sendCopy(ctx context.Context, d hypervisor.DiskStream, file streamedCopy, w io.Writer) error {
 	for i, value := range file.data {
+		offset := offsetOfBlock(i, d.Bytes)
 		if value != 0 && d.Summed != nil {
-			d.Summed(int64(i), sumOfBlock(value))
+			d.Summed(offset/hypervisor.ClusterBytes, sumOfBlock(value))
 		}
 	}
 	return c.DownloadVolume(ctx, file.pool, file.name, w, nil)

@@ -26,6 +26,11 @@ func (c *conn) CopyVolume(
 	if admitted.err != nil || admitted.dropped {
 		return c.admissionError(method, admitted)
 	}
+	if req.MayWrite != nil {
+		if err := req.MayWrite(); err != nil {
+			return err
+		}
+	}
 	job, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeCopy, error) {
 		if err := c.requireCaller(ctx, method, admitted); err != nil {
 			return nil, err
@@ -36,6 +41,9 @@ func (c *conn) CopyVolume(
 		}
 		if err != nil {
 			return nil, err
+		}
+		if req.Onto.Length > 0 {
+			job.data = job.data.Over(t.w.findFile(c.host, req.To.Path).layer())
 		}
 		return job, job.begin(t, c.host, uuid, req.To)
 	})

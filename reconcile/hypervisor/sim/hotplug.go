@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -134,6 +135,7 @@ func (c *conn) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) err
 			d.Loose = slices.DeleteFunc(slices.Clone(d.Loose), func(t hypervisor.Tap) bool { return t.MAC == nic.MAC })
 		}
 		live.NICs[i].Kind, live.NICs[i].Source, live.NICs[i].Mode = nic.Kind, nic.Source, nic.Mode
+		live.NICs[i].Link = cmp.Or(nic.Link, live.NICs[i].Link)
 		d.Live = &live
 		return nil
 	})

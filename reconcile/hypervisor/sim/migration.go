@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -350,6 +352,13 @@ func (t *txn) copyDisks(m *migration) {
 		from, to := t.w.findFile(m.source, disk), t.w.findFile(m.dest, destinationPath(m.Renames, disk))
 		if from.volume != nil && to.volume != nil && from.volume != to.volume {
 			t.fill(to, m.source, disk)
+			for mark := range strings.FieldsSeq(from.Marks) { // The destination may have marks of its own.
+				if !slices.Contains(strings.Fields(to.Marks), mark) {
+					to.Marks += " " + mark
+				}
+			}
+			to.Dirty = orEmpty(to.Dirty)
+			maps.Copy(to.Dirty, from.Dirty)
 		}
 	}
 }

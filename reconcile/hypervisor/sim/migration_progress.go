@@ -36,7 +36,7 @@ func (t *txn) planCourse(m *migration, d *domain, req hypervisor.MigrateRequest,
 	m.DisksBegin = t.now.Add(t.w.memoryTime(d.currentDef().MemoryMiB))
 	m.MemoryBegin = m.DisksBegin.Add(t.w.transferTime(m.DiskBytes, speed))
 	m.Ends = m.MemoryBegin.Add(t.w.transferTime(memory, speed))
-	bitmaps, downtimeMs := t.dropMigratedMarks(m), int64(cmp.Or(req.MaxDowntimeMs, 300))
+	bitmaps, downtimeMs := t.dropMigratedMarks(m, req.KeptMarks), int64(cmp.Or(req.MaxDowntimeMs, 300))
 	switch {
 	case fault == Break:
 		m.Ends, m.Breaks = m.Began.Add(m.Ends.Sub(m.Began)/2), true
@@ -47,15 +47,16 @@ func (t *txn) planCourse(m *migration, d *domain, req hypervisor.MigrateRequest,
 	}
 }
 
-// dropMigratedMarks removes our marks from the disks that are copied, and returns the bytes that QEMU counts for the
-// bitmaps of other programs: one for each 64 KiB of a disk.
-func (t *txn) dropMigratedMarks(m *migration) (pending int64) {
+// dropMigratedMarks removes our marks from the disks that are copied, but the kept ones. It returns the bytes that QEMU
+// counts for the bitmaps of other programs: one for each 64 KiB of a disk.
+func (t *txn) dropMigratedMarks(m *migration, kept []string) (pending int64) {
 	isOurs := func(mark string) bool { return strings.HasPrefix(mark, hypervisor.MarkPrefix) }
+	isDropped := func(mark string) bool { return isOurs(mark) && !slices.Contains(kept, mark) }
 	for _, disk := range m.CopyDisks {
 		if f := t.w.findFile(m.source, disk); f.volume != nil && f.Marks != "" {
-			others := slices.DeleteFunc(strings.Fields(f.Marks), isOurs)
-			f.Marks, pending = strings.Join(others, " "), pending+int64(len(others))*f.Bytes>>16
-			maps.DeleteFunc(f.Dirty, func(mark string, _ uint32) bool { return isOurs(mark) })
+			pending += int64(len(slices.DeleteFunc(strings.Fields(f.Marks), isOurs))) * f.Bytes >> 16
+			f.Marks = strings.Join(slices.DeleteFunc(strings.Fields(f.Marks), isDropped), " ")
+			maps.DeleteFunc(f.Dirty, func(mark string, _ uint32) bool { return isDropped(mark) })
 			t.logVolume(f.pool, f.name)
 		}
 	}

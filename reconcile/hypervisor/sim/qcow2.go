@@ -1,6 +1,12 @@
 package sim
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
 
 // qcow2Header is what the simulation keeps in a qcow2 header. A disk that guests write has only that and its Data.
 type qcow2Header struct {
@@ -51,4 +57,17 @@ func (h qcow2Header) Encode() []byte {
 	binary.BigEndian.PutUint64(head[writtenRunAt:], h.WrittenRun)
 	copy(head[writtenByAt:writtenByAt+uuidLength], h.WrittenBy)
 	return head
+}
+
+// keepsMarks reports whether an edit leaves the bit in a header of version 3 that says that its bitmaps are valid.
+func keepsMarks(edit func(io.Reader) (io.Reader, error), backingPath string) bool {
+	const versionAt, validAt, refcountOrderAt, lengthAt = 7, 95, 99, 103
+	head := make([]byte, hypervisor.ClusterBytes)
+	copy(head, qcow2Header{BackingPath: backingPath}.Encode())
+	head[versionAt], head[validAt], head[refcountOrderAt], head[lengthAt] = 3, 1, 4, lengthAt+1
+	edited, err := edit(bytes.NewReader(head))
+	if err == nil {
+		head, err = io.ReadAll(edited)
+	}
+	return err == nil && head[validAt]&1 != 0
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -24,6 +25,7 @@ func (c *conn) SendVolume(
 		return c.wrapError(method, fmt.Errorf("%w: only files are sent from host to host", hypervisor.ErrRefused))
 	}
 	dest, isSparse := c.withoutFaults(), false
+	var marked volume // has the marks that are in the bytes of the file
 	from, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
 		if !req.IsLocal() {
 			peer, err := t.w.reachReceiver(c.host, req.Dest, req.Encrypted)
@@ -37,6 +39,9 @@ func (c *conn) SendVolume(
 			return nil, err
 		}
 		isSparse = req.IsLocal() && f.Format == "raw" && f.Size == 0
+		if f.Marks != "" && (req.EditHeader == nil || keepsMarks(req.EditHeader, f.BackingPath)) {
+			marked.Marks, marked.Dirty = f.Marks, maps.Clone(f.Dirty)
+		}
 		return f.reader(req.From)
 	})
 	if err != nil {
@@ -65,6 +70,14 @@ func (c *conn) SendVolume(
 	} else {
 		err = dest.UploadCompared(ctx, req.ToPool, req.To, content, from.size, func(done int64) {
 			report(hypervisor.SendProgress{Done: done, Total: from.size})
+		})
+	}
+	if err == nil && marked.Marks != "" {
+		c.world.transact(func(t *txn) {
+			if f, err := t.w.findVolume(dest.host, req.ToPool, req.To); err == nil {
+				f.Marks, f.Dirty = marked.Marks, marked.Dirty
+				t.logVolume(f.pool, f.name)
+			}
 		})
 	}
 	switch {

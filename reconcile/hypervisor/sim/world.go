@@ -46,7 +46,7 @@ type Options struct {
 
 	// GuestWrites is how many bytes the first boot adds to a writable qcow2 disk, space permitting.
 	GuestWrites int64
-	// Stride, unless it is 0, is how many blocks go into each part of a streamed disk, and has a merge of copies reach a
+	// Stride, unless it is 0, is how many blocks go into each part or stride of a disk, and has a merge of copies reach a
 	// bookmark after each of them. Real ones are far longer than a simulated disk's data.
 	Stride int
 	// BlockBytes is how many bytes that can't be compressed each written block adds to a qcow2 file. A world that is

@@ -15,6 +15,9 @@ func (j Journal) Subject() *state.Instance {
 	if j.Op.Volume != nil {
 		return j.Op.Volume.AsInstance()
 	}
+	if j.Op.Backup != nil && len(j.Op.Backup.Without) > 0 {
+		return j.Instance.WithoutVolumes(j.Op.Backup.Without)
+	}
 	return j.Instance
 }
 
@@ -43,6 +46,21 @@ func (j Journal) BesideRef(token string, n int) disk.Ref {
 		return at.Sibling(name)
 	}
 	return disk.Named(j.Instance.Host, disk.HostPool(j.Instance.Pool.FilePool()), name)
+}
+
+// StrideRef refers to the temporary file that has one stride of the n-th disk after the other.
+func (j Journal) StrideRef(token string, n int) disk.Ref {
+	return j.BesideRef(token, n).Sibling(disk.ScratchName(j.Instance.UUID, token, len(j.Subject().BackedUpDisks())+n))
+}
+
+// strideFiles returns the entries of the attempts that walk disks.
+func (j Journal) strideFiles() (files []File) {
+	for _, token := range j.StepsWith(StepWalking) {
+		for n := range j.Subject().BackedUpDisks() {
+			files = append(files, scratchFile(j.StrideRef(token, n)))
+		}
+	}
+	return files
 }
 
 // StreamRefs returns the temporary volumes of an attempt that streams the n-th disk. scratch keeps the blocks that the
@@ -84,7 +102,12 @@ func (j Journal) unpackedFiles() (files []File) {
 			continue
 		}
 		for n := range j.Subject().BackedUpDisks() {
-			files = append(files, scratchFile(j.PlainRef(id, n)))
+			files = append(files, scratchFile(j.PlainRef(id, state.DiskStem(id, n))))
+		}
+	}
+	for _, text := range j.StepsWith(StepPackingPart) {
+		if id, stem, _ := strings.Cut(text, " "); !j.IsCommitted(StepPackedPart + stem) {
+			files = append(files, scratchFile(j.PlainRef(id, stem)))
 		}
 	}
 	return files
@@ -105,8 +128,8 @@ func (j Journal) StoreOf(id string) state.BackupStore {
 	return where
 }
 
-// PlainRef refers to the plain file of the n-th disk of the backup with an ID, which an attempt puts into a pool.
-func (j Journal) PlainRef(id string, n int) disk.Ref {
+// PlainRef refers to the plain file with a stem, which the attempt at the backup with an ID puts into a pool.
+func (j Journal) PlainRef(id, stem string) disk.Ref {
 	where := j.StoreOf(id)
-	return disk.At(where.Host, where.Subpool(), backup.PlainFile(id, n))
+	return disk.At(where.Host, where.Subpool(), backup.PlainFile(stem))
 }

@@ -12,7 +12,7 @@ import (
 // of their attempts. Only a host knows which of its files exist.
 func (j Journal) Files() []File {
 	files := slices.Concat(j.createdFiles(), j.FilledFiles(), j.MovedFiles(), j.SharedProbes(), j.unpackedFiles(),
-		j.sourceTops())
+		j.sourceTops(), j.strideFiles())
 	for _, token := range j.Attempts() {
 		for _, f := range j.attemptFiles(token) {
 			f.Attempt, f.Latest = token, token == j.LastAttempt()

@@ -74,6 +74,13 @@ const (
 	StepStreamSnapshots = "streaming snapshots " // instant snapshots of the disks are read
 )
 
+// These are the steps of an attempt at a backup that walks its disks.
+const (
+	StepWalking     = "walking "     // and its token; see Journal.StrideRef
+	StepPackingPart = "part-begun "  // and the ID of its backup, and the stem of a plain file that may exist
+	StepPackedPart  = "part-packed " // and that stem
+)
+
 // StepBeside is followed by the token of an attempt whose temporary copies lie beside the disks; see Journal.BesideRef.
 const StepBeside = "copying beside "
 

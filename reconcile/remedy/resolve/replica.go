@@ -111,7 +111,8 @@ func (s *survey) replicaEffects(c *guestCopy) []string {
 	switch {
 	case replica == nil || c.finishes && s.op.Action == state.Migrate && !s.op.Kind.FromDead():
 		return nil
-	case c.in.Host != s.in.Host, len(c.merges) > 0, replica.Covers(s.in) && !replica.Covers(c.in),
+	case c.in.Host != s.in.Host, len(c.merges) > 0,
+		replica.Covers(s.st.KeptInReplica(s.in)) && !replica.Covers(s.st.KeptInReplica(c.in)),
 		slices.ContainsFunc(s.unkeptFiles(c), s.isReplicaFile):
 		return []string{"Its replica is given up, and has to be made anew."}
 	case c.id == wire.NoCopy || s.unread[c.in.Host] != nil:

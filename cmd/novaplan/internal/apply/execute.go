@@ -43,6 +43,9 @@ func (a *applier) execute(ctx context.Context) (Outcome, error) {
 			func(e wire.Event) error {
 				if e.Type == wire.EventApproved {
 					a.approved, a.revision = true, e.Revision
+					if request.Spec != nil && e.Revision > a.p.Plan.Base {
+						a.c.Applied = append(a.c.Applied, e.Revision)
+					}
 					approved <- struct{}{}
 				}
 				if o := e.Operation; e.Type == wire.EventFinished && o != nil && o.Unverified {

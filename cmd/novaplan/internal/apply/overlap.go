@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -63,7 +64,7 @@ func (a *applier) overlappingRevisions(ctx context.Context) ([]uint64, error) {
 			break // The plan is stale; the next attempt checks the newer revisions.
 		}
 		overlaps := rev.Number > a.firstBase || rev.EndedAgo != nil && *rev.EndedAgo <= running
-		if overlaps && !a.supersedes(kept.Revisions, rev.Number) {
+		if overlaps && !slices.Contains(a.c.Applied, rev.Number) && !a.supersedes(kept.Revisions, rev.Number) {
 			found = append(found, rev.Number)
 		}
 	}

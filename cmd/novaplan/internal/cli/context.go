@@ -56,6 +56,7 @@ type Context struct {
 	Read *sync.Map // the results that FromFile keeps; nil keeps none
 
 	Started time.Time     // when the command started
+	Applied []uint64      // the revisions that the command has made of its files
 	input   *bufio.Reader // buffers In for questions
 }
 

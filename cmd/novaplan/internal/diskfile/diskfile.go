@@ -61,17 +61,19 @@ func (f *File) IsTaken() bool {
 // Begin sets the size of the disk. Unless the download goesOn from the Bookmark, it empties the file.
 func (f *File) Begin(size int64, goesOn bool) error {
 	if goesOn = goesOn && f.saved != nil; !goesOn {
-		if err := errors.Join(f.forget(), f.partial.Truncate(0)); err != nil {
+		if err := errors.Join(f.Forget(), f.partial.Truncate(0)); err != nil {
 			return err
 		}
 		f.written = 0
 	}
-	if f.size = size; f.format == Raw {
+	f.size = size
+	if f.format == Raw {
 		f.content = f.partial
 		return f.partial.Truncate(size)
 	}
 	image, err := qcow2.NewWriter(f.partial, size)
-	if f.content = image; err == nil && goesOn {
+	f.content = image
+	if err == nil && goesOn {
 		err = image.Restore(f.saved.Qcow2)
 	}
 	return err
@@ -95,7 +97,7 @@ func (f *File) Replace() error {
 	if f.content == nil {
 		return errors.New("no disk has arrived")
 	}
-	if err := f.forget(); err != nil {
+	if err := f.Forget(); err != nil {
 		return err
 	}
 	if image, ok := f.content.(*qcow2.Writer); ok {

@@ -42,7 +42,7 @@ func findInterrupted(path, format, source string) (found *File) {
 				found, f.written = f, f.saved.Written
 				continue
 			}
-			_ = f.forget() // A file that stays is found again.
+			_ = f.Forget() // A file that stays is found again.
 		}
 		f.Discard()
 	}
@@ -86,8 +86,8 @@ func (f *File) Reach(bookmark string) error {
 	return err
 }
 
-// forget removes the bookmark.
-func (f *File) forget() error {
+// Forget removes the bookmark.
+func (f *File) Forget() error {
 	if f.saved == nil {
 		return nil
 	}

@@ -286,6 +286,10 @@ func TestMemoryIsOvercommittedOnlyWhereItIsAlready(t *testing.T) {
 	}
 }
 
+func (driver) SumCopies(int64, []hypervisor.OpenCopy, hypervisor.Summed) ([]hypervisor.PieceSum, error) {
+	return nil, nil
+}
+
 func (driver) OpenCopies(int64, []hypervisor.OpenCopy) io.ReaderAt { return nil }
 
 func (driver) MergeCopies(

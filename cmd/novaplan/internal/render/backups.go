@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,6 +58,60 @@ func describeDueTime(next wire.NextBackup) string {
 		return "is due now"
 	}
 	return "is due at " + at
+}
+
+// maxListedGuests limits the names in a line of WithoutRecentBackup.
+const maxListedGuests = 20
+
+// WithoutRecentBackup names those of the guests whose backup is overdue, or that have no schedule of backups.
+func WithoutRecentBackup(guests []string, next []wire.NextBackup) (text string) {
+	schedules := map[string]wire.NextBackup{}
+	for _, n := range next {
+		schedules[n.Of] = n
+	}
+	var late, unscheduled []string
+	for _, guest := range guests {
+		switch n, ok := schedules[guest]; {
+		case !ok || n.Snapshot:
+			unscheduled = append(unscheduled, guest)
+		case n.Overdue && n.Last.IsZero():
+			late = append(late, guest+" (never)")
+		case n.Overdue:
+			late = append(late, fmt.Sprintf("%s (%s)", guest, n.Last.Local().Format(time.DateOnly)))
+		}
+	}
+	if len(late) > 0 {
+		text += "\nWithout a recent backup: " + phrase.List(late, maxListedGuests) + ".\n"
+	}
+	if len(unscheduled) > 0 {
+		text += "\nWithout a schedule of backups to a pool, folder or bucket: " + phrase.List(unscheduled, maxListedGuests) + ".\n"
+	}
+	return text
+}
+
+// BackupHolds says who holds which of the backups, and why.
+func BackupHolds(all []wire.Backup) (text string) {
+	held := slices.DeleteFunc(slices.Clone(all), func(b wire.Backup) bool { return b.Hold == nil })
+	for _, same := range groupInOrder(held, func(b wire.Backup) string { return fmt.Sprint(*b.Hold) }) {
+		hold := same[0].Hold
+		subject := same[0].ID
+		if len(same) > 1 {
+			subject += " and " + Count(len(same)-1, "later backup")
+		}
+		line := fmt.Sprintf("%s holds %s since %s: %s", cmp.Or(hold.By, "Somebody"), subject,
+			hold.Since.Local().Format(time.DateOnly), hold.Note)
+		text += "\n" + Printable(strings.TrimSuffix(line, ": ")) + "\n"
+	}
+	return text
+}
+
+// UnfinishedBackups says what interrupted backups have stored.
+func UnfinishedBackups(all []wire.UnfinishedBackup) (text string) {
+	for _, u := range all {
+		text += fmt.Sprintf("\n%s is unfinished, with %s in %s. The next backup of %s goes on with it.\n",
+			u.ID, phrase.Bytes(u.StoredBytes), Printable(u.Where), u.Instance)
+	}
+	return text
 }
 
 // BackupFlaws says why backups, which are the oldest first, can't be restored. It has one line for each cause, because

@@ -66,6 +66,8 @@ var signs = map[string]sign{
 	"check-ready":    {"~", "check whether it is ready", rankChange},
 	"restore-backup": {"-/+", "restore", rankTerminate},
 	"verify-backup":  {"~", "verify", rankChange},
+	"hold-backup":    {"~", "hold", rankChange},
+	"release-backup": {"~", "release", rankChange},
 	"scan-backups":   {"~", "look for backups", rankChange},
 
 	"place-replica": {"+", "replica", rankCreate},

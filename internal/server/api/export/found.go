@@ -86,7 +86,7 @@ func (f *Folder) addGuest(have *state.Instance, power spec.Power) error {
 		if len(nic.AllowedAddresses) == 0 {
 			nic.AllowedAddresses = nil
 		}
-		nic.VLAN, nic.Slot = n.VLAN, n.Slot
+		nic.VLAN, nic.Slot, nic.Disconnected = n.VLAN, n.Slot, n.Disconnected
 		if n.Extra != "" {
 			nic.ExtraIPs = strings.Fields(n.Extra)
 		}

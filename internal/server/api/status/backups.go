@@ -31,6 +31,13 @@ func (v *fleetView) addBackups(s *wire.Status, st state.State) {
 			return v.opts.owns(b.Instance) && (len(filter.Of) > 0 || isNeeded(b.Instance))
 		})
 		s.Backups = describeBackups(st, keepSubjects(chosen, filter.Of))
+		for _, u := range st.Unfinished.All() {
+			if v.opts.owns(u.Instance) {
+				s.UnfinishedBackups = append(s.UnfinishedBackups, wire.UnfinishedBackup{
+					ID: u.ID, Instance: string(u.Instance), At: u.At, Where: u.Store.String(), StoredBytes: u.StoredBytes(),
+				})
+			}
+		}
 	}
 	s.NextBackups = describeNextBackups(v.st, time.Now())
 	for _, p := range planner.RestoreProblems(st, v.desired.Spec, v.observed) {
@@ -107,6 +114,7 @@ func describeBackups(st state.State, chosen []*state.Backup) (all []wire.Backup)
 			How: describeConsistency(b.Still, b.Running), Checked: b.Checked, Flaw: flaws[b], WhyFull: b.WhyFull(),
 			Guest: describeGuest(b.Guest),
 		}
+		one.Asked, one.Unchanged, one.Hold = b.Asked, b.Unchanged, (*wire.BackupHold)(b.Hold)
 		one.Origin = (*wire.BackupOrigin)(st.OriginOf(b))
 		if b.Store.InPool() && !b.Store.Pool.Shared {
 			one.Host = string(b.Store.Host)
@@ -142,7 +150,7 @@ func describeNextBackups(st state.State, now time.Time) (all []wire.NextBackup) 
 		op := st.Busy(turn.Address)
 		next := wire.NextBackup{
 			Of: string(turn.Address), Last: turn.Last, Due: turn.Due, Overdue: turn.IsOverdue(st, now),
-			Running: op != nil && st.BackupHost(op) != "" || storing[turn.Address],
+			Running: op != nil && st.BackupHost(op) != "" || storing[turn.Address], Snapshot: !turn.Rules.HasPlace(),
 		}
 		if begins := turn.Next(now); begins.After(now) {
 			next.Begins = begins

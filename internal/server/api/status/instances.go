@@ -101,7 +101,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	for _, nic := range have.NICs {
 		out.NICs = append(out.NICs, wire.NIC{
 			Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP, IPv6: nic.IPv6, VLAN: nic.Tag(),
-			ExtraIPs: nic.Extra, Untold: v.isUntold(want, have, nic),
+			ExtraIPs: nic.Extra, Disconnected: nic.Disconnected, Untold: v.isUntold(want, have, nic),
 		})
 		out.Addresses = slices.AppendSeq(out.Addresses, nic.IPs)
 	}

@@ -6,18 +6,33 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/nbd"
 )
 
 // FindUncached is FindData for Cache, and asks less often. It may miss a block that the guest discards meanwhile, which
 // the export's own file then has already.
-func (l *Layout) FindUncached(d Disk, progress func(int64)) error {
-	return d.Extents(nbd.Allocation, 0, l.size, func(offset, length int64, flags uint32) {
-		for n := offset / cluster; flags&nbd.ReadsAsZero == 0 && n*cluster < offset+length; n++ {
-			l.data.add(n)
-		}
-		progress(offset + length)
-	})
+//
+// It searches a stride until that has its bytes of data, and then reduces the stride to what it has found.
+func (l *Layout) FindUncached(d Disk, stride *hypervisor.CopiedStride, progress func(int64)) (err error) {
+	const window, piece = 1 << 30, hypervisor.PieceBytes
+	end, left := min(l.size, stride.End()), stride.Data
+	for at := stride.Offset; at < end && err == nil; at += window {
+		err = d.Extents(nbd.Allocation, at, min(window, end-at), func(offset, length int64, flags uint32) {
+			for n := offset / cluster; flags&nbd.ReadsAsZero == 0 && n*cluster < min(end, offset+length); n++ {
+				if l.data.has(n) {
+					continue
+				}
+				if l.data.add(n); left <= cluster {
+					end = min(end, divideUp((n+1)*cluster, piece)*piece)
+				}
+				left -= cluster
+			}
+			progress(offset + length)
+		})
+	}
+	stride.Length, stride.Data = end-stride.Offset, l.DataBytes()
+	return err
 }
 
 // LastData returns the offset of the last cluster with data, or 0 if there is none.

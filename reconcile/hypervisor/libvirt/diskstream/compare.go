@@ -15,7 +15,7 @@ func (l *Layout) DataBytes() (bytes int64) {
 	return bytes
 }
 
-// LimitToDifferences limits a range of a full copy to the clusters that differ from an earlier content. It must follow
+// LimitToDifferences limits a range of a copy to the clusters that differ from an earlier content. It must follow
 // FindData, and reads the data there. After an error, reads of the disk may still be under way.
 func (l *Layout) LimitToDifferences(disk io.ReaderAt, earlier hypervisor.Comparison, begin, end int64) error {
 	const sumBytes = hypervisor.ClusterSumBytes
@@ -38,6 +38,12 @@ func (l *Layout) LimitToDifferences(disk io.ReaderAt, earlier hypervisor.Compari
 			return err
 		}
 		for n := first; n < last; n++ {
+			if n < l.known {
+				if !l.changed.has(n) {
+					continue
+				}
+				l.changed.remove(n)
+			}
 			sum := now[n%perTable]
 			differs := sum != hypervisor.ClusterSum(was[(n-first)*sumBytes:])
 			if differs {

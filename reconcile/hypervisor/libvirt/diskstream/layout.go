@@ -71,7 +71,8 @@ func (l *Layout) IsEmpty() bool { s := l.arrange(); return s.end == s.tables }
 // least to least, and has about stride bytes of data. It must follow FindData.
 func (l *Layout) Cut(begin, least, stride int64) (part *Layout, end int64) {
 	part = NewLayout(l.size)
-	if part.known = l.known; l.changed != nil {
+	part.known = l.known
+	if l.changed != nil {
 		part.changed = make(clusterSet, len(l.data))
 	}
 	for n := begin / cluster; n*cluster < l.size; n++ {

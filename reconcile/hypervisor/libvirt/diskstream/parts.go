@@ -14,7 +14,7 @@ func (l *Layout) Send(disk Disk, d hypervisor.DiskStream, stride func(bytes int6
 		return false, err
 	}
 	var earlier *hypervisor.Comparison
-	if d.Compare != nil && l.Known() < l.size {
+	if d.Compare != nil && (l.Known() < l.size || d.Refines) {
 		earlier = d.Compare(l.DataBytes())
 	}
 	if adds = earlier != nil || l.Known() == l.size; !adds && l.Known() > 0 {
@@ -31,7 +31,9 @@ func (l *Layout) Send(disk Disk, d hypervisor.DiskStream, stride func(bytes int6
 	for begin, end := int64(0), int64(0); begin < l.size && err == nil; begin = end {
 		var part *Layout
 		part, end = l.Cut(begin, least, most)
-		if left -= part.DataBytes(); earlier != nil {
+		if left -= part.DataBytes(); earlier != nil && d.Refines {
+			err = part.LimitToDifferences(disk, *earlier, begin, end)
+		} else if earlier != nil {
 			err = part.LimitToDifferences(disk, *earlier, max(begin, l.Known()), end)
 		}
 		if err == nil {

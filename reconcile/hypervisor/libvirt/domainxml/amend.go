@@ -210,6 +210,9 @@ func amendNIC(have, want *xmlpatch.Element, nic hypervisor.NIC, ownFilter string
 	if (have.Child("filterref").Attr("filter") == ownFilter) != (nic.Filter != nil) {
 		take("filterref")
 	}
+	if nic.Link != "" && have.Child("link").Attr("state") != want.Child("link").Attr("state") {
+		take("link")
+	}
 	return edits
 }
 

@@ -68,5 +68,12 @@ func Replug(text string, nic hypervisor.NIC) (string, error) {
 	if iface == nil {
 		return "", err
 	}
-	return iface.XML(connectNIC(iface, nic)...), nil
+	edits := connectNIC(iface, nic)
+	switch nic.Link {
+	case hypervisor.LinkDown:
+		edits = append(edits, iface.Put("link", `<link state="down"/>`))
+	case hypervisor.LinkUp: // An explicit state would look like an edit by hand.
+		edits = append(edits, iface.Put("link", ""))
+	}
+	return iface.XML(edits...), nil
 }

@@ -32,6 +32,9 @@ func interfaceElement(nic hypervisor.NIC, def hypervisor.Definition) netIface {
 	if nic.MTU > 0 && nic.Kind != hypervisor.NetworkMacvtap { // A macvtap has its device's, and libvirt refuses one.
 		out.MTU = &mtu{Size: nic.MTU}
 	}
+	if nic.Link == hypervisor.LinkDown {
+		out.Link = &linkState{nic.Link}
+	}
 	if nic.Filter != nil {
 		out.Filter = &filterRef{Filter: FilterName(def.UUID, nic.MAC)}
 	}

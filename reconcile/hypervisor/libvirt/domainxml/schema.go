@@ -1,6 +1,10 @@
 package domainxml
 
-import "encoding/xml"
+import (
+	"encoding/xml"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
 
 // empty is an element whose presence alone carries its meaning. It and the structs below are the schema from which new
 // domains are marshalled.
@@ -209,7 +213,12 @@ type netIface struct {
 	MTU    *mtu        `xml:"mtu"`
 	Limits *bandwidth  `xml:"bandwidth"`
 	Filter *filterRef  `xml:"filterref"`
+	Link   *linkState  `xml:"link"`
 	Boot   *bootOrder  `xml:"boot"`
+}
+
+type linkState struct {
+	State hypervisor.LinkState `xml:"state,attr"`
 }
 
 type vlan struct {

@@ -107,19 +107,19 @@ func (f *file) close() {
 // and the tables for whose runs there is no memory.
 func (f *file) sweep(r io.Reader) error {
 	w := &window{r: r}
+	f.ahead.add(f.later)
+	f.later = nil
 	if skipper, ok := r.(hypervisor.Skipper); ok && f.done < f.skipped {
 		if err := f.readRuns(&anywhere{r: skipper}, f.skipped); err != nil {
 			return err
 		}
-		if w.start = math.MaxInt64; len(f.ahead) > 0 {
+		w.start = math.MaxInt64
+		if len(f.ahead) > 0 {
 			w.start = max(0, f.ahead[0][0].at-lookBehind)
 		}
 		if err := skipper.SkipTo(w.start); err != nil || len(f.ahead) == 0 {
 			return err
 		}
-	} else {
-		f.ahead.add(f.later)
-		f.later = nil
 	}
 	return f.readRuns(w, math.MaxInt64)
 }
@@ -143,7 +143,8 @@ func (f *file) readRuns(from source, until int64) error {
 		if err := f.readRun(from, next); err != nil {
 			return err
 		}
-		if f.done++; f.done > f.skipped {
+		f.done++
+		if f.done > f.skipped {
 			f.disk.sinceAt += int64(next.length)
 		}
 		if len(f.ahead) > 0 && !f.isDisordered {

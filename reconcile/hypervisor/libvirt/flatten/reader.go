@@ -74,7 +74,8 @@ func (r *Reader) readBelow(n int, p []byte, offset int64) error {
 func (r *Reader) open(n int) (_ *openFile, err error) {
 	if r.opened[n] == nil {
 		f := &openFile{file: file{disk: &Disk{size: r.size}}}
-		if f.from.r, err = r.copies[n].Open(); err == nil {
+		f.from.r, err = r.copies[n].Open()
+		if err == nil {
 			f.l1, err = f.readHeader(&f.from)
 		}
 		if err != nil {
@@ -90,20 +91,15 @@ func (r *Reader) readCluster(f *openFile, offset int64) ([]byte, error) {
 	if offset >= f.size {
 		return nil, nil
 	}
-	perTable, table := f.cluster/8, offset/f.tableSpan()
-	l1, err := r.readTable(f, f.l1[table/perTable].at)
-	if err != nil {
+	at, err := r.findTable(f, offset)
+	if at == 0 || err != nil {
 		return nil, err
-	}
-	at := int64(binary.BigEndian.Uint64(l1[8*(table%perTable):]) & qcow2.OffsetMask)
-	if at == 0 {
-		return nil, nil
 	}
 	l2, err := r.readTable(f, at)
 	if err != nil {
 		return nil, err
 	}
-	data, isZeros := f.parseEntry(l2[8*(offset/f.cluster%perTable):], offset)
+	data, isZeros := f.parseEntry(l2[8*(offset/f.cluster%(f.cluster/8)):], offset)
 	if isZeros {
 		return zeros[:f.cluster], nil
 	} else if data.length == 0 {
@@ -117,6 +113,16 @@ func (r *Reader) readCluster(f *openFile, offset int64) ([]byte, error) {
 		return nil, fmt.Errorf("%w: the compressed cluster at %d: %v", ErrFormat, data.at, err)
 	}
 	return p, nil
+}
+
+// findTable returns where a file has the L2 table for an offset of the disk, or 0.
+func (r *Reader) findTable(f *openFile, offset int64) (int64, error) {
+	perTable, table := f.cluster/8, offset/f.tableSpan()
+	l1, err := r.readTable(f, f.l1[table/perTable].at)
+	if err != nil {
+		return 0, err
+	}
+	return int64(binary.BigEndian.Uint64(l1[8*(table%perTable):]) & qcow2.OffsetMask), nil
 }
 
 func (r *Reader) readTable(f *openFile, at int64) ([]byte, error) {

@@ -34,7 +34,7 @@ func (m Monitor) BeginComparison(file string, offset, length, bytesPerSecond int
 	if err := m.openQuorum(original, drives[0].Inserted.Node, length, bytesPerSecond); err != nil {
 		return err
 	}
-	return m.mirrorQuorum(length, bytesPerSecond)
+	return m.mirrorQuorum(quorumNode, length, bytesPerSecond)
 }
 
 // CompareNodes is BeginComparison for the first bytes of two read-only nodes.
@@ -42,7 +42,23 @@ func (m Monitor) CompareNodes(original, copied string, length, bytesPerSecond in
 	if err := m.openQuorumOf(original, copied, length, bytesPerSecond); err != nil {
 		return err
 	}
-	return m.mirrorQuorum(length, bytesPerSecond)
+	return m.mirrorQuorum(quorumNode, length, bytesPerSecond)
+}
+
+// CompareChain is CompareNodes for a range of a qcow2 file of that length with its backing files. The window on the
+// range lies over the quorum, because QEMU sees no holes in backing files through a window.
+func (m Monitor) CompareChain(original, copied string, length int64, r hypervisor.Range) error {
+	const window = "np-window"
+	err := m.openQuorum(original, object{"driver": "raw", "size": length, "file": copied}, r.Length, 0)
+	if err == nil {
+		err = m.run("blockdev-add", object{
+			"driver": "raw", "node-name": window, "read-only": true, "file": quorumNode, "offset": r.Offset, "size": r.Length,
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return m.mirrorQuorum(window, r.Length, 0)
 }
 
 // openQuorumOf is openQuorum for the first bytes of two nodes.
@@ -77,11 +93,11 @@ func (m Monitor) openQuorum(original, copied any, length, bytesPerSecond int64) 
 	return nil
 }
 
-// mirrorQuorum starts to read all of quorumNode. Each buffer of holes has its cost, so the buffer is that of a larger
-// disk.
-func (m Monitor) mirrorQuorum(length, bytesPerSecond int64) error {
+// mirrorQuorum starts to read all of quorumNode, or of a window on it. Each buffer of holes has its cost, so the buffer
+// is that of a larger disk.
+func (m Monitor) mirrorQuorum(node string, length, bytesPerSecond int64) error {
 	return m.run("blockdev-mirror", object{
-		"job-id": comparisonJob, "device": quorumNode, "target": sinkNode, "sync": "full", "auto-dismiss": false,
+		"job-id": comparisonJob, "device": node, "target": sinkNode, "sync": "full", "auto-dismiss": false,
 		"buf-size": MirrorBuffer(16*length, bytesPerSecond),
 	})
 }

@@ -53,6 +53,7 @@ func (c *courier) compose(st state.State, term uint64) *draft {
 var kindsOfOutcomes = map[state.EventOutcome]Kind{
 	state.OutcomeFailed: operationFailed, state.OutcomeBackupFailed: backupFailed, state.OutcomeEvacuated: evacuation,
 	state.OutcomeRestarted: guestRestarted, state.OutcomeRebooted: hostRebooted,
+	state.OutcomeBackupsGo: backupDeleted,
 }
 
 func (c *courier) addEvents(d *draft, st state.State, after uint64) {
@@ -65,9 +66,9 @@ func (c *courier) addEvents(d *draft, st state.State, after uint64) {
 		}
 		if stage, _, _ := strings.Cut(e.Message, ":"); e.Kind == state.EventFencing && stage != "device" {
 			n.Kind, n.Stage = fencing, stage
-			if e.By != "" {
-				n.Text += " (by " + e.By + ")"
-			}
+		}
+		if e.By != "" && (n.Kind == fencing || n.Kind == backupDeleted) {
+			n.Text += " (by " + e.By + ")"
 		}
 		if n.Kind == guestRestarted {
 			n.Text = "it was found off or paused, and runs again: " + n.Text

@@ -24,6 +24,7 @@ const (
 
 	// These are only events.
 	backupFailed    Kind = "backup_failed"
+	backupDeleted   Kind = "backup_deleted"
 	operationFailed Kind = "operation_failed"
 	guestRestarted  Kind = "guest_restarted"
 	hostRebooted    Kind = "host_rebooted"
@@ -38,7 +39,7 @@ const (
 func Kinds() []Kind {
 	all := attention.Kinds()
 	return slices.Insert(all, slices.Index(all, attention.PoolFilling),
-		hostRebooted, backupFailed, operationFailed, guestRestarted)
+		hostRebooted, backupDeleted, backupFailed, operationFailed, guestRestarted)
 }
 
 // The values of Notice.Status.
