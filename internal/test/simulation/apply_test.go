@@ -185,6 +185,7 @@ func (s *simulation) proposeInvalidSpec() {
 		return
 	}
 	before := s.newestRecord().Head("")
+	s.requests++
 	approved, err := c.Approve(ctx, planner.Approval{
 		Spec: wanted, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("spoil-%d", s.requests),
 	})
