@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/housekeeping/trash"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -18,9 +19,6 @@ import (
 
 // downloadPrefix begins the names of the temporary snapshots of downloads.
 const downloadPrefix = "download-"
-
-// keptForDownload is the age up to which the copy of an interrupted download is kept.
-const keptForDownload = 24 * time.Hour
 
 func isForDownload(t *state.Trash) bool {
 	return t.Instance.Kind() == "snapshot" && strings.HasPrefix(t.Instance.Label(), downloadPrefix)
@@ -82,7 +80,7 @@ func (c *Controller) isDownloading(t *state.Trash) bool {
 		}
 	}
 	_, isSpent := c.spentCopies.Load(t.Instance)
-	return isForDownload(t) && !isSpent && time.Since(t.At) < keptForDownload
+	return isForDownload(t) && !isSpent && time.Since(t.At) < trash.KeptForDownload
 }
 
 // purgeDownloads deletes copies that no download reads. Housekeeping repeats what fails here.

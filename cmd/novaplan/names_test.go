@@ -17,7 +17,7 @@ import (
 // takesGuest has a command line for each argument or flag that takes a guest. The word is appended.
 var takesGuest = map[string]string{
 	"backup": "-auto-approve", "backup delete": "-auto-approve", "backup list": "", "backup verify": "",
-	"backup hold": "", "backup release": "-auto-approve", "backup serve": "",
+	"backup hold": "", "backup release": "-auto-approve", "backup serve": "-disk none",
 	"cancel": "", "confirm": "", "console": "-log -for 300ms", "events": "", "explain": "", "history": "",
 	"inventory": "", "migrate": "", "reboot": "", "rebuild": "-auto-approve", "resolve": "",
 	"restore": "-auto-approve", "revert": "-auto-approve", "snapshot": "", "start": "", "status": "-detailed-exitcode",

@@ -16,6 +16,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/backup"
 	"github.com/novaplan/novaplan/reconcile/backup/tend"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation/journal"
 )
 
 func scanBackupSteps() []Step {
@@ -163,21 +164,22 @@ const (
 	stepSparedPrefix  = "spared "
 )
 
+func isPruning(j journal.Journal, id string) bool {
+	return j.IsCommitted(stepPruningPrefix+id) && !j.IsCommitted(stepSparedPrefix+id)
+}
+
 // tending implements the interfaces of package tend for an operation.
 type tending struct{ r *Runner }
 
-func (t tending) State() state.State { return t.r.env.Record.State() }
-func (t tending) CheckLeader() error { return t.r.base.CheckLeader() }
-func (t tending) IsPruning(id string) bool {
-	return t.r.isCommitted(stepPruningPrefix+id) && !t.r.isCommitted(stepSparedPrefix+id)
-}
-
-func (t tending) Bandwidth() int64    { return t.r.backupBandwidth() }
-func (t tending) Warn(message string) { t.r.warn(message) }
+func (t tending) State() state.State       { return t.r.env.Record.State() }
+func (t tending) CheckLeader() error       { return t.r.base.CheckLeader() }
+func (t tending) IsPruning(id string) bool { return isPruning(t.r.journal(), id) }
+func (t tending) Bandwidth() int64         { return t.r.backupBandwidth() }
+func (t tending) Warn(message string)      { t.r.warn(message) }
 
 func (t tending) IsBeingPruned(id string) bool {
 	return slices.ContainsFunc(t.State().Running(), func(op *state.Operation) bool {
-		return slices.Contains(op.Steps, stepPruningPrefix+id) && !slices.Contains(op.Steps, stepSparedPrefix+id)
+		return isPruning(journal.StepsOf(*op), id)
 	})
 }
 

@@ -23,6 +23,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+// KeptForDownload is the age up to which the copy of an interrupted download is kept.
+const KeptForDownload = 24 * time.Hour
+
 // Bin lists and deletes the entries of the trash. The hosts must have been observed before each call.
 type Bin struct {
 	*reach.Fleet
@@ -39,6 +42,11 @@ func (b *Bin) List(ctx context.Context) []planner.TrashItem {
 	taken := b.sizesInTrash(ctx, st)
 	for i := range all {
 		w := &all[i]
+		if w.Purged == nil && b.IsRead(w.Trash) {
+			kept := *w.Trash
+			kept.Expires = kept.At.Add(KeptForDownload)
+			w.Trash, w.Why = &kept, "a download reads it, or may go on with it"
+		}
 		key, sum := state.PoolKey(w.Host, w.Pool), int64(0)
 		files, known := taken[key]
 		for _, d := range w.Disks {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -54,11 +55,11 @@ func testStreamDifferences(t *testing.T, s *suite) {
 	if must(t, err); incremental || len(all) < 2 {
 		t.Fatalf("without a comparison the copy has %d clusters, and is incremental: %v", len(all), incremental)
 	}
-	other := maps.Clone(all)
-	other[1] = hypervisor.ClusterSum{1}
+	other, last := maps.Clone(all), slices.Max(slices.Collect(maps.Keys(all)))
+	other[last] = hypervisor.ClusterSum{1}
 	var read bytes.Buffer
 	told, incremental, err := stream(other.comparison(size, &read))
-	if must(t, err); !incremental || !maps.Equal(told, clusterSums{1: all[1]}) || read.Len() == 0 {
+	if must(t, err); !incremental || !maps.Equal(told, clusterSums{last: all[last]}) || read.Len() == 0 {
 		t.Errorf("one cluster differs, but the copy has %v after reading %d bytes, and is incremental: %v",
 			told, read.Len(), incremental)
 	}

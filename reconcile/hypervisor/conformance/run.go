@@ -35,7 +35,7 @@ type Fixture struct {
 	// Compare fails the test if the guest-visible contents of two qcow2 files on the first host differ. It is nil if
 	// the driver's disks have no readable content.
 	Compare func(t *testing.T, a, b string)
-	// MarkContent changes the bytes of a raw disk so that the driver sees data in its first two clusters. It is nil if
+	// MarkContent changes the bytes of a raw disk so that the driver sees data in two of its clusters. It is nil if
 	// any bytes will do.
 	MarkContent func(content []byte)
 	// StopPool deactivates the first host's local pool at path. If it is nil, inactive pools aren't tested.

@@ -21,8 +21,13 @@ import (
 // sinceRelease lists what a request may have that the previous release refuses, with the reason why no user meets that
 // refusal after approving a plan, or in a command that used to work.
 var sinceRelease = map[string]string{
-	"Ask.action=move-snapshot": "only the new command snapshot move sends it",
-	"TakeoverRequest.use":      "only the new flag -use sends it",
+	"Ask.action=hold-backup":    "only the new command backup hold sends it",
+	"Ask.action=move-snapshot":  "only the new command snapshot move sends it",
+	"Ask.action=release-backup": "only the new command backup release sends it",
+	"DownloadRequest.bookmark":  "it repeats what a newer server has sent",
+	"DownloadRequest.length":    "only the new command backup serve sends it",
+	"DownloadRequest.offset":    "only the new command backup serve sends it",
+	"TakeoverRequest.use":       "only the new flag -use sends it",
 }
 
 var update = flag.Bool("update", false, "make the present requests those of the previous release")

@@ -12,6 +12,13 @@ type version struct {
 	at    Time
 }
 
+// startByHand is what a disk had when its guest was started by hand.
+type startByHand struct {
+	version
+	// undoneOn is the guest's host, if it has gone on there with a replacement that the record has undone.
+	undoneOn string
+}
+
 // origin is the write that has made some data.
 type origin struct {
 	disk  DiskID
@@ -87,7 +94,11 @@ func (j *Judge) noteStartsByHand() {
 	for _, next := range j.event.Domains {
 		if was := j.domains[next.Key()]; j.event.ByHand && next.Power == Running && was != nil && !was.executes() {
 			for _, d := range next.Disks {
-				j.beforeStart[d.ID] = version{data: j.head(d.ID), at: j.event.At}
+				start := startByHand{version: version{data: j.head(d.ID), at: j.event.At}}
+				if data, _ := j.read(d); data == j.beforeUndo[d.ID] && data != start.data {
+					start.undoneOn = next.Host
+				}
+				j.beforeStart[d.ID] = start
 			}
 		}
 	}
@@ -99,7 +110,7 @@ func (j *Judge) judgeViews() {
 		guest := j.domains[key]
 		for _, d := range guest.Disks {
 			if data, _ := j.read(d); data != j.head(d.ID) {
-				j.judgeSwitch(d.ID, data, fmt.Sprintf("%s sees in %s", guest, d.Path))
+				j.judgeSwitch(d.ID, data, guest.Host, fmt.Sprintf("%s sees in %s", guest, d.Path))
 			}
 		}
 	}
@@ -116,11 +127,12 @@ func (j *Judge) sortedGuests() (keys []string) {
 	return keys
 }
 
-// judgeSwitch gives a disk other data than it had.
-func (j *Judge) judgeSwitch(id DiskID, data Data, who string) {
+// judgeSwitch gives a disk on a host other data than it had.
+func (j *Judge) judgeSwitch(id DiskID, data Data, host, who string) {
 	j.Counts[Switches]++
 	before, wasStarted := j.beforeStart[id]
-	isUnknowable := wasStarted && data == before.data && j.wasDestroyed(j.recorded[id], before.at)
+	isLeft := before.undoneOn != "" && before.undoneOn != host
+	isUnknowable := wasStarted && data == before.data && (isLeft || j.wasDestroyed(j.recorded[id], before.at))
 	last, wasUndone := j.beforeUndo[id]
 	goesOn := wasUndone && data == last && j.event.ByHand
 	isBranch := func(c *consent) bool { return c.findBranch(id, data) >= 0 }
@@ -143,7 +155,7 @@ func (j *Judge) judgeOutcome(c *consent) {
 		}
 		data, ok := j.read(disks[0]) // judgeRecord reports a missing file.
 		if ok && !slices.ContainsFunc(disks, j.hasHead) {
-			j.judgeSwitch(id, data, fmt.Sprintf("%s has recorded %s with", c.Name, disks[0].Place))
+			j.judgeSwitch(id, data, disks[0].Host, fmt.Sprintf("%s has recorded %s with", c.Name, disks[0].Place))
 		}
 		if i := c.findBranch(id, j.head(id)); ok && (i < 0 || !c.branches[id][i].isNew) {
 			j.failf(Continuity, "%s has succeeded, but %s still has %s", c.Name, id, j.describe(j.head(id)))

@@ -98,8 +98,8 @@ type Judge struct {
 	// trash. No host can tell the record of their last writes, so they go on with the version that it names.
 	forgotten map[DiskID]bool
 	// beforeStart has what each disk had when its guest was last started by hand. If a disaster takes all writes since,
-	// no host can tell of them.
-	beforeStart map[DiskID]version
+	// no host can tell of them. Nor can another host, if they went to files that the record has given up.
+	beforeStart map[DiskID]startByHand
 	// beforeUndo has what a guest saw last of each disk whose replacement has failed, until it has seen anything else.
 	// Only the record has gone back, so whoever starts the domain by hand goes on from there.
 	beforeUndo map[DiskID]Data
@@ -118,7 +118,7 @@ func New() *Judge {
 		copies: map[string]*claim{}, open: map[string]*consent{}, consents: map[string][]*consent{},
 		destroyed: map[Place]Time{}, recorded: map[DiskID][]Disk{}, entries: map[DiskID]entry{},
 		pasts: map[DiskID][]version{}, origins: map[Data]origin{}, tips: map[Data]*tip{},
-		firmware: map[firmwareID]*firmware{}, forgotten: map[DiskID]bool{}, beforeStart: map[DiskID]version{},
+		firmware: map[firmwareID]*firmware{}, forgotten: map[DiskID]bool{}, beforeStart: map[DiskID]startByHand{},
 		beforeUndo: map[DiskID]Data{},
 	}
 }

@@ -268,6 +268,7 @@ func TestContinuity(t *testing.T) {
 	undone := func() *story {
 		return backedUp().replace("backup").copy("backup", "b").start("b").write().power(Off).trash("b", retention).end(Failed)
 	}
+	wentOn := func() *story { return undone().as(Cause{ByHand: true}).start("b").as(Cause{}).write().crash() }
 	verdicts{
 		"a blanked disk":                 {newStory().copy("", "a"), "an empty disk instead"},
 		"the same, old record":           {newStory().restoreOldRecord("a").copy("", "a"), "an empty disk instead"},
@@ -291,8 +292,10 @@ func TestContinuity(t *testing.T) {
 		"its disk, by hand, after a write to the old one": {
 			undone().start("a").write().crash().as(Cause{ByHand: true}).start("b"), "no plan says so",
 		},
-		"a TPM that goes on":   {newStory().withTPM("1;").crash().withTPM("1;2;"), ""},
-		"a TPM that goes back": {newStory().withTPM("1;").withTPM("1;2;").crash().withTPM("1;3;"), "TPM"},
+		"the old disk after that":   {wentOn().start("a"), "no plan says so"},
+		"the same, on another host": {wentOn().move(0).start("a"), ""},
+		"a TPM that goes on":        {newStory().withTPM("1;").crash().withTPM("1;2;"), ""},
+		"a TPM that goes back":      {newStory().withTPM("1;").withTPM("1;2;").crash().withTPM("1;3;"), "TPM"},
 		"the same, approved": {
 			newStory().withTPM("1;").withTPM("1;2;").crash().begin(Consent{Rewinds: []string{"TPM"}}).end(Succeeded).
 				withTPM("1;3;"), "",
