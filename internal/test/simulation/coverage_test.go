@@ -21,7 +21,7 @@ const fromTrash = "restore from the trash"
 
 // everyOperation returns the names of all actions, in each of their kinds.
 func everyOperation() []string {
-	names := []string{incrementalBackup, comparedBackup, resumedBackup, poolBackup, folderBackup, revertedMigration, fromTrash}
+	names := []string{incrementalBackup, comparedBackup, poolBackup, folderBackup, revertedMigration, fromTrash}
 	names = append(names, replicaCoverage()...)
 	sequences := operation.Steps()
 	for _, seq := range sequences {
@@ -81,7 +81,7 @@ func (c coverage) missing() []string {
 
 func (c coverage) String() string {
 	var all []string
-	for _, name := range everyOperation() {
+	for _, name := range append(everyOperation(), resumedBackup) { // Only faults lead to that.
 		all = append(all, fmt.Sprintf("%d %s", c[name], name))
 	}
 	return "succeeded: " + strings.Join(all, ", ")
