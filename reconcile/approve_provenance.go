@@ -47,7 +47,7 @@ func isPartial(o plan.Options) bool {
 const maxVariablesText = 16 << 10
 
 // variablesOf returns the variables that the applied spec rests on after an approval. A partial one adds to those of
-// the revision before, most of which stays in force.
+// the revision before, most of which stays applied.
 func variablesOf(st state.State, a planner.Approval) string {
 	all := a.Provenance.OrNone().Variables
 	if head, ok := st.RevisionByNumber(st.Head(a.Tenant())); ok && isPartial(a.Options) {

@@ -289,14 +289,15 @@ func describeOutdated(st state.State, o driftcontrol.Offer) string {
 		o.Saved.UTC().Format(time.RFC3339), current.Number, current.By)
 }
 
-const matchesAgain = "the folder matches the spec in force again" // The history has it, and it is read from there.
+// folderMatches begins the reason why a superseded plan is dropped. The history has it, and it is read from there.
+const folderMatches = "the folder matches the "
 
 // dropSuperseded drops the pending plan of a folder that matches the applied spec again.
 func (c *Controller) dropSuperseded(ctx context.Context, o driftcontrol.Offer) error {
 	st := c.rec.State()
 	for id, p := range st.Plans.All() {
 		if p.From == o.Folder && p.Manifest.Stack == o.Spec.Stack {
-			if err := c.Drop(ctx, id, matchesAgain, o.By); err != nil {
+			if err := c.Drop(ctx, id, folderMatches+"applied spec again", o.By); err != nil {
 				return err
 			}
 		}

@@ -122,7 +122,7 @@ func TestCommitInForceHarmsNothing(t *testing.T) {
 		}
 		in.UserData = sealedData
 		out := f.offerCommit("one", planner.AutoAll)
-		if !strings.Contains(strings.Join(out.WaitReasons, ""), "in force") {
+		if !strings.Contains(strings.Join(out.WaitReasons, ""), "is applied already") {
 			t.Errorf("the rebuild doesn't wait: %+v", out)
 		}
 		if out := f.offerCommit("two", planner.AutoAll); out.Waiting != "" {

@@ -39,7 +39,7 @@ func objectToSameCommit(p *plannedOffer) []string {
 	if harm.Auto {
 		return nil
 	}
-	return []string{fmt.Sprintf("commit %.12s is in force already, but gives another spec now, by which %s", p.Commit,
+	return []string{fmt.Sprintf("commit %.12s is applied already, but gives another spec now, by which %s", p.Commit,
 		harm.Why[0])}
 }
 

@@ -28,7 +28,7 @@ func (d offerDecider) submitRest(ctx context.Context, p *plannedOffer) (id strin
 	if id, err = planID(p.before, a); err != nil {
 		return "", nil, err
 	}
-	if drop, _ := driftcontrol.LastDrop(p.before, id); drop != "" && !strings.HasSuffix(drop, matchesAgain) {
+	if drop, _ := driftcontrol.LastDrop(p.before, id); drop != "" && !strings.Contains(drop, folderMatches) {
 		return "", nil, d.c.dropSuperseded(ctx, p.Offer) // Somebody has declined it.
 	}
 	id, err = d.c.Submit(ctx, planner.Submitted{

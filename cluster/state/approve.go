@@ -41,7 +41,7 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 		return t.requireLevel(levelStacks)
 	}
 	if head := t.Head(c.TenantName()); c.Base != head {
-		return refuse(Stale, "the plan was made for revision %d, revision %d is in force", c.Base, head)
+		return refuse(Stale, "the plan was made for revision %d, revision %d is applied", c.Base, head)
 	}
 	before := t.State
 	ops, refused := t.collectOperations(c)

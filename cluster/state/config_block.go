@@ -47,7 +47,7 @@ func (t *transition) setConfigBlock(c *SetConfigBlock) *Refusal {
 	case known && c.Was != was.Version, !known && c.Was != 0:
 		return refuse(Stale, "the block %s was changed meanwhile", c.Name)
 	case removes && !known:
-		return refuse(Unknown, "no block %s is in force", c.Name)
+		return refuse(Unknown, "the fleet has no block %s", c.Name)
 	case removes:
 		t.ConfigBlocks, event.Message = t.ConfigBlocks.Without(c.Name), c.Name+" is removed"
 	case c.Name == "" || c.Member == "" || len(c.Text.HMAC) == 0 || len(c.Text.Sealed) == 0:

@@ -147,7 +147,7 @@ func (st State) Raised() State {
 
 func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
 	if c.Level <= t.Level {
-		return refuse(Invalid, "level %d is in force, %d is not above it", t.Level, c.Level)
+		return refuse(Invalid, "the record is at level %d, %d is not above it", t.Level, c.Level)
 	}
 	t.setLevel(c.Level)
 	t.addEvent(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})

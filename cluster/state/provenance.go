@@ -53,7 +53,7 @@ func (t *transition) noteCommit(c *NoteCommit) *Refusal {
 	}
 	head, ok := t.RevisionByNumber(t.Head(c.Tenant))
 	if !ok || head.Number != c.Base {
-		return refuse(Stale, "revision %d is not in force", c.Base)
+		return refuse(Stale, "revision %d is not the applied one", c.Base)
 	}
 	next := *head
 	next.Latest, next.Tip = cmp.Or(c.Latest, head.Latest), cmp.Or(c.Tip, head.Tip)

@@ -150,7 +150,7 @@ func (x *hostSwitch) confirmFence(ctx context.Context, guests []wire.Instance) e
 	case !h.IsSilent() && (x.request.ByHand || x.request.IfSilent):
 		return fmt.Errorf("%s gives signs of life, so it isn't off", h.Name)
 	case len(h.FenceDevices) == 0 && !x.request.ByHand:
-		return fmt.Errorf("%s has no fence block in force: switch it off yourself, then use -by-hand", h.Name)
+		return fmt.Errorf("%s has no fence block in the applied spec: switch it off yourself, then use -by-hand", h.Name)
 	}
 	loss, err := x.session.Plan(ctx, wire.PlanRequest{Options: wire.Options{Lose: []string{h.Address}}})
 	if ctx.Err() != nil {

@@ -130,7 +130,7 @@ func checkDrop(stays *seal.Key, use keyUse) error {
 		if k.ID == "" {
 			name = "a key that the controller lacks"
 		}
-		needed = append(needed, fmt.Sprintf("Sealed with %s: %s in force, %d in pending plans.",
+		needed = append(needed, fmt.Sprintf("Sealed with %s: %s in use, %d in pending plans.",
 			name, render.Count(k.InForce, "secret"), k.Waiting))
 	}
 	advice := "Nothing was changed. novaplan apply seals the spec's secrets anew, also when nothing else changed; " +

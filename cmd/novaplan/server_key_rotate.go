@@ -17,7 +17,7 @@ another has sealed. After each step, copy the file to all servers. Restart those
   1. -add adds a new key, which doesn't seal yet.
   2. -use lets the new key seal. Then apply every folder, which seals its secrets anew.
   3. -drop moves the old keys to FILE.dropped. It first asks the servers, or the folder that -dir names, and refuses
-     while anything in force needs them.
+     while anything in use needs them.
 
 With a single server, you can give -add and -use together.
 

@@ -177,7 +177,7 @@ func (x *statusCommand) showApplied(ctx context.Context, at connect.Location, re
 	if err != nil || s.Revision == 0 {
 		return refused
 	}
-	x.c.Notef("The spec has mistakes. This is the last good one, which stays in force:")
+	x.c.Notef("The spec has mistakes. This is the last good one, which stays applied:")
 	if err := x.show(s, nil); err != nil {
 		return err
 	}

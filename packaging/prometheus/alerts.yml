@@ -266,7 +266,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The spec_dir of {{ $labels.instance }} is refused"
-          description: An earlier spec stays in force. novaplan status says what is wrong.
+          description: An earlier spec stays applied. novaplan status says what is wrong.
 
       - alert: NovaplanPlanWaiting
         expr: max by (job) (novaplan_plans_waiting) > 0

@@ -332,7 +332,7 @@ tests:
           - exp_labels: {job: novaplan, instance: a, severity: warning}
             exp_annotations:
               summary: The spec_dir of a is refused
-              description: An earlier spec stays in force. novaplan status says what is wrong.
+              description: An earlier spec stays applied. novaplan status says what is wrong.
 
   - interval: 1m
     input_series:

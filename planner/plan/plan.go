@@ -19,7 +19,7 @@ type Plan struct {
 	LeftOut  []LeftOut  // the hosts that Summary.Unseen counts
 	Outdated []Outdated // they make no plan non-empty
 	Rollouts []Rollout
-	// InForce is set if nothing of a proposed spec can be done, but that spec is in force already.
+	// InForce is set if nothing of a proposed spec can be done, but that spec is applied already.
 	InForce bool `json:",omitempty"`
 
 	Operations []state.Operation // the new operations that an approval commits, in order

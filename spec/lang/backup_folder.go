@@ -34,7 +34,7 @@ func checkBackupFolder(a *arg, b *backupBlock) {
 		a.invalid("%q can't keep backups: %s.", b.Folder, err)
 		return
 	}
-	if a.ev.replay != nil { // A spec that an earlier release has accepted stays in force.
+	if a.ev.replay != nil { // A spec that an earlier release has accepted stays applied.
 		return
 	}
 	if err := CheckFolderMeant(b.Folder); err != nil {

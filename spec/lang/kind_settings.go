@@ -124,12 +124,12 @@ func setFilters(a *arg, s *spec.Scheduler) {
 		}
 	}
 	if len(wrong) > 0 {
-		a.invalid("%s The filters are %s. A filter block is in force without being listed.",
+		a.invalid("%s The filters are %s. A filter block applies without being listed.",
 			strings.Join(wrong, " "), joinAnd(schedulerFilters))
 		return
 	}
 	if len(list) == 0 {
-		a.warn("An empty list of filters", "It counts as not written, so the preset's filters are in force. "+
+		a.warn("An empty list of filters", "It counts as not written, so the preset's filters apply. "+
 			"Name those that you want, or remove the line.")
 		return
 	}

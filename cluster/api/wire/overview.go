@@ -23,7 +23,7 @@ type FleetSummary struct {
 	LastEvent uint64        `json:"last_event" doc:"number of the newest event in the history"`
 	Waiting   []PendingPlan `json:"waiting"`
 	Folder    *Folder       `json:"folder,omitempty"`
-	Unapplied bool          `json:"unapplied,omitempty" doc:"the folder's last valid spec isn't the one in force"`
+	Unapplied bool          `json:"unapplied,omitempty" doc:"the folder's last valid spec isn't the applied one"`
 	Keeping   *DriftStatus  `json:"keeping,omitempty" doc:"lists the first 100 differences"`
 	Drifts    int           `json:"drifts" doc:"number of all differences"`
 	Work      []Work        `json:"work" doc:"requests with unfinished operations, oldest first"`

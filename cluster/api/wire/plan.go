@@ -23,7 +23,7 @@ type Plan struct {
 	Hosts      []PlanHost  `json:"hosts"`
 	Summary    Summary     `json:"summary"`
 
-	InForce bool `json:"in_force,omitempty" doc:"nothing of the spec can be done, but it is in force already"`
+	InForce bool `json:"in_force,omitempty" doc:"nothing of the spec can be done, but it is applied already"`
 
 	LeftOut []LeftOut `json:"left_out,omitempty" doc:"hosts that couldn't be read; nothing is decided about them"`
 

@@ -16,7 +16,7 @@ type Provenance struct {
 	Branch    string    `json:"branch,omitempty" doc:"set if the source is a repository"`
 	Over      string    `json:"over,omitempty" doc:"the followed source that this was applied over; set by the server"`
 	Partial   bool      `json:"partial,omitempty" doc:"only some blocks were taken from the files; set by the server"`
-	Older     bool      `json:"older,omitempty" doc:"a later commit was in force"`
+	Older     bool      `json:"older,omitempty" doc:"a later commit was applied"`
 	Rewritten bool      `json:"rewritten,omitempty" doc:"the branch had lost the commit that was last taken from it"`
 	Variables string    `json:"variables,omitempty" doc:"given from outside; a line for each: its name, a tab, its source"`
 }

@@ -60,7 +60,7 @@ type Revision struct {
 	Provenance *Provenance `json:"provenance,omitempty" doc:"where its files came from"`
 	Latest     *Provenance `json:"latest,omitempty" doc:"of later files that had the same spec, and made no revision"`
 	Tip        *Tip        `json:"tip,omitempty" doc:"the last commit that was taken from a followed branch"`
-	Follows    string      `json:"follows,omitempty" doc:"of a revision in force: the source that its stack follows here"`
+	Follows    string      `json:"follows,omitempty" doc:"of an applied revision: the source that its stack follows here"`
 }
 
 // Revisions lists the kept revisions, oldest first.
@@ -221,14 +221,14 @@ type SealedText struct {
 
 // SecretKeys says which keys the secrets of the record were sealed with.
 type SecretKeys struct {
-	Revision uint64      `json:"revision" doc:"that is in force"`
+	Revision uint64      `json:"revision" doc:"that is applied"`
 	Keys     []SecretKey `json:"keys"`
 }
 
 // SecretKey counts the secrets that were sealed with one key.
 type SecretKey struct {
 	ID      string `json:"id" doc:"as novaplan server key show names it; empty: none that is there opens them"`
-	InForce int    `json:"in_force" doc:"secrets of the revision in force, of what API clients made, and of access keys"`
+	InForce int    `json:"in_force" doc:"secrets of the applied revision, of what API clients made, and of access keys"`
 	Waiting int    `json:"waiting" doc:"secrets of plans that wait for approval"`
 	Older   int    `json:"older" doc:"secrets of revisions that are kept to go back to"`
 }

@@ -18,7 +18,7 @@ type Stacks struct {
 type Stack struct {
 	Name     string     `json:"name"`
 	Tenant   bool       `json:"tenant" doc:"false for the stack that has the hosts"`
-	Revision uint64     `json:"revision" doc:"in force; 0 if it was never applied"`
+	Revision uint64     `json:"revision" doc:"the applied one; 0 if it was never applied"`
 	Owner    string     `json:"owner,omitempty" enum:"api" doc:"absent if a folder owns it, or nobody yet"`
 	Usage    []StackUse `json:"usage"`
 	// QuotaSet is set if the limits in Usage were set through OpenStack's API. A stack's own credentials don't see it.

@@ -71,7 +71,7 @@ type BackupProblem struct {
 // Folder is the status of a watched folder.
 type Folder struct {
 	Path string `json:"path"`
-	// Problem is the reason why the folder's spec can't come into force. The last good spec stays in force.
+	// Problem is the reason why the folder's spec can't come into force. The last good spec stays applied.
 	Problem string    `json:"problem,omitempty"`
 	Detail  []string  `json:"detail,omitempty"` // details and further problems, one line each
 	Since   time.Time `json:"since,omitzero"`   // when the problem began

@@ -37,7 +37,7 @@ func (h *Handler) deleteConfigBlock(ctx context.Context, req *idInput) (*out[str
 	b, known := h.Planner.State().ConfigBlocks.Get(req.ID)
 	if !known {
 		return nil, &wire.Error{
-			Code: wire.CodeNotFound, Message: fmt.Sprintf("no block %.80q is in force", req.ID),
+			Code: wire.CodeNotFound, Message: fmt.Sprintf("the fleet has no block %.80q", req.ID),
 			Detail: []string{"`novaplan operator config list` shows the names."},
 		}
 	}

@@ -85,7 +85,7 @@ func (h *Handler) diffRevisions(ctx context.Context, req *diffInput) (*out[wire.
 }
 
 type specTextInput struct {
-	Revision uint64 `query:"revision" doc:"a kept revision; by default the one in force"`
+	Revision uint64 `query:"revision" doc:"a kept revision; by default the applied one"`
 	Pending  string `query:"pending" maxLength:"64" doc:"a plan that waits for approval"`
 	Address  string `query:"address" maxLength:"1024" doc:"only this block, or this element of one"`
 	Offset   int    `query:"offset" minimum:"0" doc:"lines to skip"`

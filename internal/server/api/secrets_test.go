@@ -110,7 +110,7 @@ func TestNobodysSecretsAreRefused(t *testing.T) {
 	refused("rollback",
 		operator.Apply(t.Context(), wire.ApplyRequest{From: wire.From{Revision: 1}, Base: base, Request: "q4"}, never))
 	if now := h.rec.State().Revision; now != base {
-		t.Errorf("revision %d is in force", now)
+		t.Errorf("revision %d is applied", now)
 	}
 	if _, err := operator.Plan(t.Context(),
 		wire.PlanRequest{Spec: sealedBefore, Options: wire.Options{Destroy: true}}); err != nil {

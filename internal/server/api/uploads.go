@@ -43,7 +43,7 @@ func (h *Handler) registerUploadRoutes() {
 		OperationID: "keep-upload", Method: http.MethodPost, Path: "/v1/uploads/{id}/keep", Tags: []string{"apply"},
 		Summary: "Check an image's file that was sent, and copy it to the other members",
 		Description: "Repeat it until the answer says kept, or neither kept nor stored, which asks for the rest " +
-			"of the file. The file is removed after a day unless an image in force has its digest.",
+			"of the file. The file is removed after a day unless an image of the applied spec has its digest.",
 	}, h.keepUpload)
 }
 

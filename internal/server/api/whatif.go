@@ -212,6 +212,6 @@ func noteOtherChanges(o *whatif.Outcome, st state.State, subject spec.Address, p
 			named, advise.Command("apply -target %s", subject))
 		return
 	}
-	o.Notef("The plan also covers changes of %s, which follow from the edit or are in the folder but not in force.",
+	o.Notef("The plan also covers changes of %s, which follow from the edit or are in the folder but not applied.",
 		named)
 }

@@ -75,7 +75,7 @@ func (r *review) warnDeferred(a spec.Address, action plan.ChangeAction) {
 	r.plan.Warnings = append(r.plan.Warnings, plan.Message{
 		Code: plan.DeferredCode(action), Address: a,
 		Summary: fmt.Sprintf("%s %s after the operation that is under way", a, deferredPhrases[action]),
-		Detail:  []string{"This plan puts the edit in force, and a later one carries it out."},
+		Detail:  []string{"This plan records the edit, and a later one carries it out."},
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 type Obstacle struct {
 	Problem string
 	Fix     string
-	// Unverified is set if libvirt can't show whether the fix is in force already. The obstacle is then only a possible
+	// Unverified is set if libvirt can't show whether the fix is applied already. The obstacle is then only a possible
 	// explanation for a failure.
 	Unverified bool
 }

@@ -94,7 +94,7 @@ func (r *Resolver) survey(ctx context.Context, address spec.Address) (s *survey,
 		return nil, &state.Refusal{Code: state.Unknown, Message: string(address) + " is not in the record"}
 	}
 	if s.st.Desired == nil {
-		return nil, refusef("no spec is in force, so the hosts are unknown: first run `novaplan apply`, "+
+		return nil, refusef("no spec is applied, so the hosts are unknown: first run `novaplan apply`, "+
 			"which leaves %s alone while it is frozen", address)
 	}
 	if op := s.st.Busy(address); op != nil {

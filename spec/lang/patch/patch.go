@@ -32,7 +32,7 @@ func Find(ctx context.Context, base *lang.Folder, opts lang.Options, c whatif.Ch
 	if c.IsMetBy(base.Spec) {
 		return &whatif.Outcome{
 			Certainty: whatif.Exact, Spec: base.Spec, Notes: []string{"The files say so already. " +
-				"If that is not in force, approve the plan that waits, or run novaplan apply in the folder."},
+				"If that is not applied, approve the plan that waits, or run novaplan apply in the folder."},
 		}, nil
 	}
 	if catalog := base.Catalog(); catalog != nil { // Blocks shared meanwhile must not take part.

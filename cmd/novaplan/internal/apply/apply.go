@@ -115,7 +115,7 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if err := a.showPlan(); err != nil {
 		return false, err
 	}
-	// A spec that is blocked entirely is not recorded either, so the last good one stays in force.
+	// A spec that is blocked entirely is not recorded either, so the last good one stays applied.
 	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
 		a.c.Notef("\nNothing was done.")
 		a.adviseOnOthers()

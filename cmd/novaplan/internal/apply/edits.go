@@ -44,7 +44,7 @@ func (a *applier) undoEdits() {
 	}
 	names := strings.Join(edits.Names(), " and ")
 	if a.unanswered {
-		a.c.Notef("The edit of %s stays, because it may be in force. `novaplan plan` shows whether it is.", names)
+		a.c.Notef("The edit of %s stays, because it may be applied. `novaplan plan` shows whether it is.", names)
 	} else if err := edits.Undo(); err != nil {
 		a.c.Warnf("%v", err)
 	} else {

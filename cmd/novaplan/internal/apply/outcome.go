@@ -33,7 +33,7 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 		c.Notef("%s %s", paint.Warn("Unfinished:"), line)
 	}
 	if o.Result.Done+len(failed)+len(left) == 0 && plan.Blocked() {
-		c.Notef("\nThe spec is in force, but not reached: its errors remain, and nothing was done on a host.")
+		c.Notef("\nThe spec is applied, but not reached: its errors remain, and nothing was done on a host.")
 		return
 	}
 	if o.Result.Done+len(failed)+len(left) == 0 {

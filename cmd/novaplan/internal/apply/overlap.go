@@ -35,7 +35,7 @@ func (a *applier) obtainApproval(ctx context.Context) error {
 	case err != nil, len(others) == 0:
 		return err
 	case !a.opts.AutoApprove: // Even a plan without changes replaces the spec.
-		return a.c.Confirm(ctx, "\n%s", "Somebody else applied at the same time. Put these files in force instead?")
+		return a.c.Confirm(ctx, "\n%s", "Somebody else applied at the same time. Apply these files instead?")
 	}
 	a.unattended = &wire.Unattended{Simultaneous: others}
 	return nil

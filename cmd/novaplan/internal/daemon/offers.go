@@ -116,7 +116,7 @@ func offerCallback(log *slog.Logger, offer folderOffer) func(driftcontrol.Decisi
 		case o.Dropped != "":
 			log.Warn("the spec isn't applied", "why", o.Dropped)
 		case o.Same:
-			log.Info("the spec is in force already", "revision", o.Revision)
+			log.Info("the spec is applied already", "revision", o.Revision)
 		case len(o.Refused) > 0 && logged == was:
 		case len(o.Refused) > 0:
 			log.Error("nothing of the spec can be done",

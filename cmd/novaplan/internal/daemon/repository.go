@@ -115,7 +115,7 @@ func (f *specFolder) reviewer(
 			effect = specdir.Destroys
 		}
 		if standing.Behind != "" && standing.Rewritten == "" {
-			f.log.Warn("the files lack the commit in force", "why", standing.Behind)
+			f.log.Warn("the files lack the applied commit", "why", standing.Behind)
 		}
 		if standing.Unsure != "" && c.IsUnreadable() {
 			f.log.Warn("the commit of the files can't be read", "why", standing.Unsure)

@@ -76,7 +76,7 @@ func TestSpecFolder(t *testing.T) {
 
 	save(fixture.SmallFleet + `host "b" { url = "sim://b" }`)
 	log.Wait(t, "level=ERROR msg=\"Unsupported argument\"")
-	log.Wait(t, "the last good spec stays in force")
+	log.Wait(t, "the last good spec stays applied")
 	if now := f.Tracker.Status(); now.Refused != 1 || now.Problem == "" || now.Since.IsZero() || now.Good.IsZero() {
 		t.Errorf("%+v", now)
 	}

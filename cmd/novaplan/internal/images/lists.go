@@ -54,14 +54,14 @@ func (r *listReader) resolve(ctx context.Context, image *spec.Image, mode state.
 	switch {
 	case unread != nil: // This machine's last answer may be older than the checksum in force.
 		image.Checksum = ""
-		return fmt.Errorf("%w, and the checksum in force can't be read: %v", err, unread)
+		return fmt.Errorf("%w, and the applied checksum can't be read: %v", err, unread)
 	case recorded != "":
-		r.warn(image.Address, fmt.Errorf("%w. The checksum in force serves instead; to keep it for good, write "+
+		r.warn(image.Address, fmt.Errorf("%w. The applied checksum serves instead; to keep it for good, write "+
 			"checksum = %q", err, recorded))
 	case sum != "":
 		r.warn(image.Address, fmt.Errorf("%w. Its last answer serves instead", err))
 	default:
-		return fmt.Errorf("%w. No checksum of this source is in force: correct the list's URL, or write the "+
+		return fmt.Errorf("%w. The applied spec has no checksum of this source: correct the list's URL, or write the "+
 			"checksum itself", err)
 	}
 	return nil

@@ -27,7 +27,7 @@ func newConfigList(c *cli.Context) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the blocks in force, and the server that each came from",
+		Short: "List the fleet's blocks, and the server that each came from",
 		Args:  cli.MaxArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return connect.WithServerOrSocket(cmd.Context(), c, func(s *connect.Session) error {
@@ -38,7 +38,7 @@ func newConfigList(c *cli.Context) *cobra.Command {
 				case asJSON:
 					return render.WriteJSON(c.Out, found)
 				case len(found.Blocks) == 0:
-					c.Notef("No repository, notify, oidc or archive block is in force.")
+					c.Notef("The fleet has no repository, notify, oidc or archive block.")
 					return nil
 				}
 				t := c.Layout().Table()

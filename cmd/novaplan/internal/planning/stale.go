@@ -45,7 +45,7 @@ func (p *Proposal) ExplainStale(ctx context.Context, now *wire.Plan) []string {
 
 // describeRevision names the revision that has replaced the plan's base.
 func (p *Proposal) describeRevision(ctx context.Context, number uint64) string {
-	text := fmt.Sprintf("it was made for revision %d, and revision %d is in force", p.Plan.Base, number)
+	text := fmt.Sprintf("it was made for revision %d, and revision %d is the last", p.Plan.Base, number)
 	kept, err := p.Session.Revisions(ctx)
 	if err != nil {
 		return text

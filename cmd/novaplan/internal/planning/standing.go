@@ -36,7 +36,7 @@ func (p *Proposal) ReviewCheckout(ctx context.Context) error {
 	return nil
 }
 
-// warnOfCommit warns in the plan if the files lack the commit in force, or may lack it.
+// warnOfCommit warns in the plan if the files lack the applied commit, or may lack it.
 func (p *Proposal) warnOfCommit() {
 	warning := wire.Message{
 		Code: wire.CodeOlderCommit, Summary: p.Standing.Behind,

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Tracker holds the last valid spec, which stays in force whatever happens to the folder, and the folder's current
+// Tracker holds the last valid spec, which stays applied whatever happens to the folder, and the folder's current
 // problem. Its methods are safe for concurrent use, except UnchangedNote, which reads LastGood.
 type Tracker struct {
 	files    map[string][]byte
@@ -102,10 +102,10 @@ func (t *Tracker) accept(s *spec.Spec, files map[string][]byte) {
 	t.status.Problem, t.status.Since, t.status.Good, t.status.fromVerdict = "", time.Time{}, time.Now(), false
 }
 
-// UnchangedNote returns the sentence that explains to the user what stays in force after a refusal.
+// UnchangedNote returns the sentence that explains to the user what stays applied after a refusal.
 func (t *Tracker) UnchangedNote() string {
 	if t.LastGood == nil {
 		return "Nothing was changed."
 	}
-	return "Nothing was changed; the last good spec stays in force."
+	return "Nothing was changed; the last good spec stays applied."
 }

@@ -54,7 +54,7 @@ func folderSection(s *wire.Status) string {
 	}
 	kept := ""
 	if s.Revision > 0 {
-		kept = " The last good spec stays in force."
+		kept = " The last good spec stays applied."
 	}
 	for _, line := range s.Folder.Detail {
 		kept += "\n  " + line
@@ -76,7 +76,7 @@ func overriddenSection(s *wire.Status) string {
 	for _, u := range s.Unheeded {
 		differences = append(differences, fmt.Sprintf("%s %s instead of %s", u.Name, u.InForce, u.Configured))
 	}
-	return fmt.Sprintf("Settings in force differ from the server's configuration (novaplan operator settings "+
+	return fmt.Sprintf("The fleet's settings differ from the server's configuration (novaplan operator settings "+
 		"set): %s.\n", strings.Join(differences, ", "))
 }
 

@@ -75,7 +75,7 @@ func (c *Checkout) Review(lineage []wire.Revision) (s Standing) {
 	case len(lineage) == 0:
 		return s
 	case hashOf(c.Commit) == "" && c.trouble != "":
-		return Standing{Unsure: "it is unknown whether these files are older than those in force, because " + c.trouble}
+		return Standing{Unsure: "it is unknown whether these files are older than the applied ones, because " + c.trouble}
 	case hashOf(c.Commit) == "":
 		return reviewWithoutCommit(lineage)
 	}
@@ -109,7 +109,7 @@ func reviewWithoutCommit(lineage []wire.Revision) Standing {
 	for _, rev := range lineage {
 		if hashOf(rev.Commit) != "" {
 			return Standing{Unsure: fmt.Sprintf("these files have no git commit, so it is unknown whether they "+
-				"contain %s, which is in force as revision %d", NameCommit(provenanceOf(rev)), rev.Number)}
+				"contain %s, which is applied as revision %d", NameCommit(provenanceOf(rev)), rev.Number)}
 		}
 		if !rev.Provenance.OrNone().Partial {
 			break
@@ -130,7 +130,7 @@ func (c *Checkout) compare(lineage []wire.Revision, s *Standing) {
 		}
 	}
 	ours := "commit " + ShortCommit(c.Commit)
-	inForce := fmt.Sprintf("%s, which is in force as revision %d", NameCommit(theirs), lineage[0].Number)
+	inForce := fmt.Sprintf("%s, which is applied as revision %d", NameCommit(theirs), lineage[0].Number)
 	switch {
 	case r == same, r == newer:
 	case r == older:

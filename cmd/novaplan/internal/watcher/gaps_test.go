@@ -33,7 +33,7 @@ func TestBlockedDrainGoesOn(t *testing.T) {
 		b.advance(time.Hour)
 		b.stop()
 		b.expectLog("can't be emptied")
-		b.expectLog("The spec is in force, but not reached.")
+		b.expectLog("The spec is applied, but not reached.")
 		if strings.Contains(b.log.String(), "Nothing was done.") || b.guestsOn("a") > 0 {
 			t.Errorf("%d guests stay\n%s", b.guestsOn("a"), b.log)
 		}

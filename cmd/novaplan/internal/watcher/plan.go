@@ -210,10 +210,10 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 	verdict := judge(p.Plan, w.opts.policy())
 	switch {
 	case p.Plan.InForce:
-		w.withdrawPending(context.WithoutCancel(w.base), "the folder matches the spec in force again")
-		w.c.Notef("The spec is in force, but not reached. The work goes on once it is possible.")
+		w.withdrawPending(context.WithoutCancel(w.base), "the folder matches the applied spec again")
+		w.c.Notef("The spec is applied, but not reached. The work goes on once it is possible.")
 	case isRefused(p.Plan):
-		// A spec that is blocked entirely is not recorded, so the last good one stays in force.
+		// A spec that is blocked entirely is not recorded, so the last good one stays applied.
 		w.withdrawPending(context.WithoutCancel(w.base), "what was saved since can't be done")
 		w.folder.Tracker.VerdictFunc()(reload.DescribeRefusal(p.Plan))
 		w.refused, w.refusalPoll = p.Plan, time.After(cmp.Or(w.opts.ObserveInterval, driftcontrol.DefaultInterval))

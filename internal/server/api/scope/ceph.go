@@ -16,14 +16,14 @@ func CheckCephLogins(caller auth.Caller, st state.State, brought *spec.Spec) err
 		return nil
 	}
 	refuse := func(a spec.Address) error {
-		return &wire.Error{Code: wire.CodeForbidden, Message: string(a) + " has an address that isn't in force: " +
+		return &wire.Error{Code: wire.CodeForbidden, Message: string(a) + " has an address that the applied spec lacks: " +
 			"only an operator can make the server use the key of a Ceph pool there"}
 	}
 	inForce := st.Whole()
 	for _, b := range brought.Buckets {
 		if was := inForce.BucketAt(b.URL()); was == nil || was.CACert != b.CACert || was.Addressing != b.Addressing {
-			return &wire.Error{Code: wire.CodeForbidden, Message: string(b.Address) + " has an address that isn't in " +
-				"force: only an operator can make the server connect to it"}
+			return &wire.Error{Code: wire.CodeForbidden, Message: string(b.Address) + " has an address that the " +
+				"applied spec lacks: only an operator can make the server connect to it"}
 		}
 	}
 	hasKeys := slices.ContainsFunc(st.PoolsInUse(), func(p state.Pool) bool { return p.Traits().Networked })

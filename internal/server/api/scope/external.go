@@ -16,7 +16,7 @@ func SchedulerBar(caller auth.Caller, st state.State, desired *spec.Spec) string
 		desired.Scheduler.External == "" || desired.Scheduler.External == st.Whole().Scheduler.External {
 		return ""
 	}
-	return "it isn't in force yet, and only an operator can make the server call a new URL"
+	return "it isn't applied yet, and only an operator can make the server call a new URL"
 }
 
 // TakeAnswers puts the external scheduler's answers that an approval brings into its options. Who may edit the

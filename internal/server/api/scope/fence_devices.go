@@ -37,7 +37,7 @@ func WithoutBarredDevices(
 	bar := func(h *spec.Host, name string) {
 		barred = append(barred, planner.Check{
 			Host: h.Address, Name: name, Status: planner.CheckWarning,
-			Detail: "not checked: only an operator can make the server try a " + name + " that isn't in force",
+			Detail: "not checked: only an operator can make the server try a " + name + " that the applied spec lacks",
 		})
 	}
 	for i := range allowed.Hosts {

@@ -138,7 +138,7 @@ func (k *Keeper) install(next *InForce) {
 
 // choose returns the block that the member goes by, which may be none, and what is wrong.
 func (k *Keeper) choose(name string, s standing, b *state.ConfigBlock, ownSummary string) (parsedBlock, string) {
-	wayOut := "\nremove the block " + name + " there and reload (to put it in force, then add it and reload again)"
+	wayOut := "\nremove the block " + name + " there and reload (to make it the fleet's, then add it and reload again)"
 	p, err := k.parse(name, s.record)
 	switch {
 	case err == nil && (s.file == "" || s.file == s.record || k.differsOnlyInFolder(p)):
@@ -146,7 +146,7 @@ func (k *Keeper) choose(name string, s standing, b *state.ConfigBlock, ownSummar
 	case err == nil && s.record == "":
 		return p, fmt.Sprintf("its server.hcl has the block %s, which was removed from the fleet%s", name, wayOut)
 	case err == nil:
-		return p, fmt.Sprintf("its server.hcl has another block %s than the one in force, which is from server %s%s",
+		return p, fmt.Sprintf("its server.hcl has another block %s than the fleet's, which is from server %s%s",
 			name, b.Member, wayOut)
 	}
 	problem := fmt.Sprintf("it can't use the block %s from server %s: %v, or end the block with %s",

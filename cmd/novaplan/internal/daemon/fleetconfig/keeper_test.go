@@ -131,7 +131,7 @@ func TestEditsHoldForAllAndOldFilesDont(t *testing.T) {
 		beta.reload("")
 		beta.reload(follows("two"))
 		alpha.restart(follows("one"))
-		alpha.expect("two", "another block repository than the one in force, which is from server beta")
+		alpha.expect("two", "another block repository than the fleet's, which is from server beta")
 
 		alpha.reload("") // This is the advice.
 		alpha.expect("two", "")

@@ -81,7 +81,7 @@ var (
 		"Connections to the port, by what became of them.", []string{"result"}, nil)
 	descHalfOpen = gauge("port_half_open", "Connections that haven't chosen a protocol yet.")
 	descFolder   = gauge("spec_dir_refused",
-		"Whether the spec in spec_dir is refused, so that an earlier spec stays in force.")
+		"Whether the spec in spec_dir is refused, so that an earlier spec stays applied.")
 	descRefusals = prometheus.NewDesc(prefix+"spec_dir_refusals_total",
 		"Times that the spec in spec_dir was refused.", nil, nil)
 	descFolderGood  = gauge("spec_dir_good_timestamp_seconds", "When spec_dir was without mistakes last, as Unix time.")

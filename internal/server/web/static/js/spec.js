@@ -28,7 +28,7 @@ const revisionList = (revisions, current, kind) => h('nav.revisions', { 'aria-la
   h('h2', 'Revisions'),
   h('ul', revisionFolds.list('', revisions.toReversed(), (each) => h('li', { key: each.number, stackLabel },
     h('a', { href: href(kind, each.number), 'aria-current': each === current && 'true' },
-      h('b', `Revision ${each.number}`), each.in_force && ' · in force',
+      h('b', `Revision ${each.number}`), each.in_force && ' · applied',
       h('div', dotted(stackLabel(each.stack), each.message)),
       h('small', ago(each.at), each.by && ` · ${each.by}`))))));
 
@@ -50,7 +50,7 @@ function revisionPage(kind, name, content) {
       h('a', { href: href(to, shown.number), 'aria-current': to === kind && 'page' }, label);
     return h('div.split.spec',
       h('div',
-        h('div.title', h('h1', `Revision ${shown.number}`), shown.in_force && h('span.tag', 'in force')),
+        h('div.title', h('h1', `Revision ${shown.number}`), shown.in_force && h('span.tag', 'applied')),
         h('p.meta', ago(shown.at), ' · ',
           dotted(stackLabel(shown.stack), shown.by, commit(shown.commit), shown.provenance?.subject,
             shown.provenance?.author, shown.message, shown.provenance?.over && `over ${shown.provenance.over}`)),
@@ -90,7 +90,7 @@ export function specView(name, { address = '', pending, offset }) {
     if (pending) return h('div.column.stack', h('h1', `The spec of plan ${pending}`), content());
     if (!isWhole()) return revisionPage('spec', name, content);
     return answer(kept.follow(store.summary.revision), ({ revisions }) => h('div.split.spec',
-      h('div', h('div.title', h('h1', 'All stacks'), h('span.tag', 'in force')), content()),
+      h('div', h('div.title', h('h1', 'All stacks'), h('span.tag', 'applied')), content()),
       revisionList(revisions, undefined, 'spec')));
   };
   return { title: 'Spec', section: 'Spec', render };
