@@ -130,13 +130,15 @@ func (t *turn) readmit(ctx context.Context) error {
 	if err := t.LetIn(ctx, t.host.Address); err != nil {
 		return t.wait(ctx, err.Error())
 	}
-	late := hypervisor.SwitchTimeout
-	for _, level := range state.FenceLevels(t.state().FenceDevices(t.host)) {
+	late, devices := hypervisor.SwitchTimeout, t.state().FenceDevices(t.host)
+	hasOnlyLease := len(devices) == 1 && devices[0].IsLease()
+	for _, level := range state.FenceLevels(devices) {
 		late = max(late, switchingTime(level))
 	}
 	for _, step := range t.now.Steps {
+		mayHaveAgent := step.Stage == state.HostFencing && step.Evidence != withoutDevice && !hasOnlyLease
 		// The absolute value, or a clock that was ahead then would keep the host waiting.
-		if step.Stage == state.HostFencing && time.Since(step.At).Abs() < late {
+		if mayHaveAgent && time.Since(step.At).Abs() < late {
 			return t.wait(ctx, "it is ready, and waits out the fence agents' time limit of a minute each")
 		}
 	}

@@ -75,9 +75,12 @@ func (f *Fencer) switchOff(ctx context.Context, r planner.FenceRequest) error {
 	})
 }
 
+// withoutDevice is the evidence of a step at which no fence agent was started.
+const withoutDevice = "requested, without a device"
+
 // takeWord fences a host on the word of the operator.
 func (t *turn) takeWord(ctx context.Context) error {
-	if err := t.enter(ctx, state.HostFencing, "requested, without a device"); err != nil {
+	if err := t.enter(ctx, state.HostFencing, withoutDevice); err != nil {
 		return err
 	}
 	return t.enterFenced(ctx, state.SetFencing{Evidence: t.by + " states that it is off, and no member hears it"})
