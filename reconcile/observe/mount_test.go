@@ -95,3 +95,11 @@ func TestWanderingSizeIsRecordedOnlyIfItMatters(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstWritesAreRecorded(t *testing.T) {
+	empty := state.PoolInventory{CapacityMiB: 500 << 10, AvailableMiB: 500 << 10}
+	used := state.PoolInventory{CapacityMiB: 500 << 10, AvailableMiB: 500<<10 - 9, WrittenMiB: 9}
+	if got := suppressJitter(&empty, used); got != used {
+		t.Errorf("got %+v", got)
+	}
+}

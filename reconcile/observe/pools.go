@@ -319,10 +319,12 @@ func recordedPool(inv *state.Inventory, path string) *state.PoolInventory {
 	return nil
 }
 
-// A change in a pool's figures is recorded only if it reaches jitterMiB or 1/jitterShare of the pool.
+// A change in a pool's figures is recorded only if it reaches jitterMiB or 1/jitterShare of the pool. What the fleet has
+// written is also recorded if it has changed by 1/writtenShare of itself, so that a little doesn't pass for nothing.
 const (
-	jitterMiB   = 1024
-	jitterShare = 64
+	jitterMiB    = 1024
+	jitterShare  = 64
+	writtenShare = 8
 )
 
 // suppressJitter returns the recorded figures if the observed ones differ too little to matter. In a nearly full pool
@@ -333,7 +335,8 @@ func suppressJitter(recorded *state.PoolInventory, seen state.PoolInventory) sta
 	}
 	limit := min(jitterMiB, seen.CapacityMiB/jitterShare)
 	near := func(a, b int64) bool { return max(a-b, b-a) < limit }
-	if seen.AvailableMiB > 4*limit && near(recorded.AvailableMiB, seen.AvailableMiB) &&
+	less, more := min(recorded.WrittenMiB, seen.WrittenMiB), max(recorded.WrittenMiB, seen.WrittenMiB)
+	if more-less <= more/writtenShare && seen.AvailableMiB > 4*limit && near(recorded.AvailableMiB, seen.AvailableMiB) &&
 		near(recorded.CapacityMiB, seen.CapacityMiB) &&
 		near(recorded.WrittenMiB, seen.WrittenMiB) && near(recorded.OtherMiB, seen.OtherMiB) {
 		return *recorded
