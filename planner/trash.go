@@ -36,7 +36,7 @@ type TrashItem struct {
 	*state.Trash
 	What  string // a description, such as "deleted volume"
 	Back  string // the command that restores it, or ""
-	Why   string // why Back is empty
+	Why   string // why Back is empty, or what must happen before it
 	Bytes int64  // the size of its files, or their capacity if that is unknown
 }
 
@@ -131,7 +131,8 @@ type restoreAdvisor struct {
 	held  map[string][]state.HeldSnapshot
 }
 
-// commandFor returns the command that restores an entry, or the reason why there is none.
+// commandFor returns the command that restores an entry, or the reason why there is none, or both if the command
+// has a condition.
 func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	_, exists := w.st.Instances.Get(string(t.Instance))
 	_, volume := w.st.Volumes.Get(string(t.Instance))
@@ -163,7 +164,11 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 	case t.Object == nil && w.st.OwnedByAPI(t.Instance.Tenant()):
 		return "", "from a folder, after " + advise.Command("export %s", t.Instance.Tenant())
 	}
-	return "novaplan undelete " + advise.Quote(t.Instance), ""
+	if d := w.st.Desired; t.Object == nil && d != nil && d.Index.Instances[t.Instance] == nil &&
+		d.Index.Volumes[t.Instance] == nil {
+		reason = "once its block is back in the files"
+	}
+	return "novaplan undelete " + advise.Quote(t.Instance), reason
 }
 
 func (w *restoreAdvisor) commandForReplaced(t *state.Trash) (command, reason string) {

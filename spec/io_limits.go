@@ -2,16 +2,17 @@ package spec
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 )
 
 // IOLimitPrefix, followed by a name from IOLimits.All, is the key of an extra spec that limits disk I/O.
 const IOLimitPrefix = "quota:disk_"
 
-// maxIOLimit is the highest limit that libvirt and QEMU accept.
-const maxIOLimit = 1_000_000_000_000_000
+// MaxIOLimit is the highest limit that libvirt and QEMU accept.
+const MaxIOLimit = 1_000_000_000_000_000
 
-// IOLimits are the bytes and requests per second that each disk of a guest may take. Zero is unlimited.
+// IOLimits are the bytes and requests per second that a disk may take. Zero is unlimited.
 type IOLimits struct {
 	TotalBytes int64 `json:"total_bytes_sec,omitempty"`
 	ReadBytes  int64 `json:"read_bytes_sec,omitempty"`
@@ -39,6 +40,20 @@ func (l IOLimits) All(yield func(name string, limit int64) bool) {
 	}
 }
 
+// Field returns the limit with one of libvirt's names.
+func (l *IOLimits) Field(name string) *int64 { return l.fields()[slices.Index(ioLimitNames[:], name)] }
+
+// Conflict returns the names of two limits that libvirt refuses together, or two empty ones.
+func (l IOLimits) Conflict() (total, part string) {
+	fields := l.fields()
+	for i, name := range ioLimitNames {
+		if total := i - i%3; i != total && *fields[i] > 0 && *fields[total] > 0 {
+			return ioLimitNames[total], name
+		}
+	}
+	return "", ""
+}
+
 // IsZero reports whether nothing is limited.
 func (l IOLimits) IsZero() bool { return l == IOLimits{} }
 
@@ -51,15 +66,15 @@ func ParseIOLimits(extraSpecs map[string]string) (l IOLimits, err error) {
 			continue
 		}
 		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || n < 0 || n > maxIOLimit {
+		if err != nil || n < 0 || n > MaxIOLimit {
 			return IOLimits{}, fmt.Errorf("%q = %q: write a whole number up to 10^15, or 0 for no limit",
 				IOLimitPrefix+name, text)
 		}
-		if total := i - i%3; n > 0 && *fields[total] > 0 {
-			return IOLimits{}, fmt.Errorf("%q and %q exclude each other: limit either the total, or reads and writes",
-				IOLimitPrefix+ioLimitNames[total], IOLimitPrefix+name)
-		}
 		*fields[i] = n
+	}
+	if total, part := l.Conflict(); total != "" {
+		return IOLimits{}, fmt.Errorf("%q and %q exclude each other: limit either the total, or reads and writes",
+			IOLimitPrefix+total, IOLimitPrefix+part)
 	}
 	return l, nil
 }

@@ -36,6 +36,8 @@ type Volume struct {
 	// These keep the volume out of the backups and the replica of its guest.
 	NotInBackups  bool `json:"not_in_backups,omitempty"`
 	NotInReplicas bool `json:"not_in_replicas,omitempty"`
+	// IOTune limits the guest that has the volume.
+	IOTune IOLimits `json:"iotune,omitzero"`
 }
 
 // Attach gives a volume to an instance. A volume is attached to one instance at most.

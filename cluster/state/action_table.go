@@ -148,7 +148,7 @@ var actionTable = []actionRow{
 	}},
 	{TendBackups, noRedefinition, !rolling, checksDisks, "", []variantRow{
 		{kind(VerifyBackups), "verify", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
-		{kind(DiscardBackups), "discard", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{kind(DiscardBackups), "delete", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(ScanBackups), "scan", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(HoldBackups), "hold", levelDefaults, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 		{kind(ReleaseBackups), "release", levelDefaults, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},

@@ -381,7 +381,7 @@ func (t *transition) pruneOperations(tenant string) {
 			}
 		}
 	}
-	old = t.exceptManualCancels(old)
+	old = t.exceptFailedBackups(t.exceptManualCancels(old))
 	if len(old) == 0 {
 		return
 	}
@@ -391,6 +391,18 @@ func (t *transition) pruneOperations(tenant string) {
 			t.indexOperation(op, -1)
 			remove(id)
 		}
+	})
+}
+
+// exceptFailedBackups removes the FailedBackups from old.
+func (t *transition) exceptFailedBackups(old []string) []string {
+	if t.Level < levelDefaults || len(old) == 0 {
+		return old
+	}
+	failed := t.FailedBackups()
+	return slices.DeleteFunc(old, func(id string) bool {
+		op, _ := t.Operations.Get(id)
+		return op.IsBackup() && failed[op.BackedUp()] == op
 	})
 }
 

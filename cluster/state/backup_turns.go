@@ -144,3 +144,23 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	}
 	return nil
 }
+
+// FailedBackups returns the last failed backup of each guest or volume that hasn't been backed up since, whoever has
+// asked for it. The record keeps those operations.
+func (st State) FailedBackups() map[spec.Address]*Operation {
+	failed := map[spec.Address]*Operation{}
+	for _, op := range st.Operations.All() {
+		if op.Phase != Failed || !op.IsBackup() {
+			continue
+		}
+		a := op.BackedUp()
+		have, exists := st.BackupSubject(a)
+		if last := failed[a]; !exists || op.Ended.Before(have.CreatedAt) || last != nil && !op.Ended.After(last.Ended) {
+			continue
+		}
+		if all := st.BackupsOf(have.UUID); len(all) == 0 || op.Ended.After(all[0].At) {
+			failed[a] = op
+		}
+	}
+	return failed
+}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -165,24 +164,8 @@ func (t *transition) finish(c *Finish) *Refusal {
 	t.followOperation(op, before)
 	t.followLayers(op, before)
 	t.noteLeftBases(op, before)
-	t.addOperationEvent(op, t.describeOperation(op)+ended)
+	t.addOperationEvent(op, t.describeOperation(op)+ended+t.describeSource(op))
 	return nil
-}
-
-// describeSuccess returns the details for a successful operation's event: its duration, a forced power-off and its
-// reason.
-func (t *transition) describeSuccess(op *Operation) string {
-	text := " in " + t.Time.Sub(op.Started).Round(time.Second).String()
-	if op.hasStep(StepForced) {
-		text += ", with its power cut because it didn't shut down in time"
-		if t.Level >= levelRealSize {
-			text += " (see shutdown_timeout)"
-		}
-	}
-	if op.Reason.Message != "" {
-		text += ": " + op.Reason.Message
-	}
-	return text
 }
 
 // recordFailure ends an operation that failed and was undone on its host.
@@ -445,48 +428,4 @@ func (t *transition) resetFailedBuilds(host spec.Address) {
 	h := t.hostCopy(host)
 	h.FailedBuilds = 0
 	t.Hosts = t.Hosts.With(string(host), h)
-}
-
-func (t *transition) describeOperation(op *Operation) string {
-	switch {
-	case op.Reverts:
-		return fmt.Sprintf("revert %s -> %s", op.From, op.To)
-	case op.IsFailover():
-		return fmt.Sprintf("failover %s -> %s", op.From, op.To)
-	case op.Action == PlaceReplica && op.To == "":
-		return "removal of the replica"
-	case op.Kind.FromDead():
-		return fmt.Sprintf("%s %s -> %s", op.Kind, op.From, op.To)
-	case op.Kind.Returns():
-		return fmt.Sprintf("%s on %s", op.Kind, op.To)
-	case op.Action == Migrate:
-		return fmt.Sprintf("%s-migrate %s -> %s", op.Kind, op.From, op.To)
-	case op.IsScheduledCopy() && !op.IsBackup() && t.Level >= levelIdentity:
-		return "scheduled snapshot"
-	case op.IsScheduledCopy(), op.IsBackup():
-		return "backup"
-	case op.Kind == Restore:
-		return "restore"
-	case op.Action == TendBackups:
-		return string(op.Kind) + " of backups"
-	case op.Action == MoveSnapshot:
-		return fmt.Sprintf("move %s -> %s", op.From, op.To)
-	case op.Action == CacheImage:
-		return "cache " + op.Image.Short()
-	case op.Kind == Rebuilt && len(op.Swaps) > 0 && t.Level >= levelDrift: // It may undo a restore or a failover.
-		return "revert to earlier disks"
-	case op.Kind == Rebuilt:
-		return "revert of a rebuild"
-	case op.Action == CheckReady:
-		return "readiness check"
-	case op.Action == Reboot:
-		return string(op.Kind) + " reboot"
-	case op.Action == Resize:
-		return "resize to " + op.Flavor.Short()
-	case op.Volume != nil && op.Instance != "":
-		return fmt.Sprintf("%s %s", op.Action, op.Volume.Address)
-	case op.To != "" && op.Instance != "":
-		return fmt.Sprintf("%s on %s", op.Action, op.To)
-	}
-	return string(op.Action)
 }

@@ -102,7 +102,8 @@ func (st State) CheckLevel(s *spec.Spec, ops []Operation) error {
 	}
 	if slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.Backup.ChoosesDisks() }) ||
 		slices.ContainsFunc(s.Instances, func(in spec.Instance) bool { return in.IsDisconnected() }) ||
-		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return v.NotInBackups || v.NotInReplicas }) {
+		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return v.NotInBackups || v.NotInReplicas }) ||
+		slices.ContainsFunc(s.Volumes, func(v spec.Volume) bool { return !v.IOTune.IsZero() }) {
 		level = levelDefaults
 	}
 	for i := range ops {

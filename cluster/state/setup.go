@@ -23,6 +23,25 @@ type Setup struct {
 	SMBIOSUUID string `json:"smbios_uuid,omitempty"`
 	// Devices are those of its block.
 	Devices []spec.Device `json:"devices,omitempty"`
+	// VolumeIO has the limits of its volumes. It needs levelDefaults.
+	VolumeIO []VolumeIO `json:"volume_io,omitempty"`
+}
+
+// VolumeIO is the iotune block of a volume. It stays, with no limits, once that is removed: only then is it known that
+// the limits in an adopted guest's definition are novaplan's.
+type VolumeIO struct {
+	Volume spec.Address  `json:"volume"`
+	IO     spec.IOLimits `json:"io,omitzero"`
+}
+
+// LimitsOf returns the limits of a volume, and whether it has ever had any in this guest. s may be nil.
+func (s *Setup) LimitsOf(volume spec.Address) (_ spec.IOLimits, isTuned bool) {
+	for _, v := range s.OrNone().VolumeIO {
+		if v.Volume == volume {
+			return v.IO, true
+		}
+	}
+	return spec.IOLimits{}, false
 }
 
 // Drive is a CD-ROM drive. Its medium is no disk of the instance, but a cached image in the instance's pool, which is
@@ -64,7 +83,7 @@ func (s *Setup) Equal(other *Setup) bool {
 	return slices.Equal(a.Drives, b.Drives) && slices.Equal(a.Boot, b.Boot) &&
 		maps.Equal(a.Properties, b.Properties) && slices.Equal(a.Patch, b.Patch) && a.IO == b.IO &&
 		a.Tuning == b.Tuning && a.Security == b.Security && a.SMBIOSUUID == b.SMBIOSUUID &&
-		slices.Equal(a.Devices, b.Devices)
+		slices.Equal(a.Devices, b.Devices) && slices.Equal(a.VolumeIO, b.VolumeIO)
 }
 
 // WithSetup returns a copy of the instance that has s as its setup.
@@ -114,7 +133,7 @@ func (in *Instance) InheritedProperties(image *spec.Image) map[string]string {
 	return in.ImageProperties
 }
 
-// renamed returns the setup with the current addresses of its media.
+// renamed returns the setup with the current addresses of its media and volumes.
 func (s *Setup) renamed(now func(spec.Address) spec.Address) *Setup {
 	if s == nil {
 		return nil
@@ -123,6 +142,10 @@ func (s *Setup) renamed(now func(spec.Address) spec.Address) *Setup {
 	next.Drives = slices.Clone(s.Drives)
 	for i := range next.Drives {
 		next.Drives[i].Medium.Image = now(next.Drives[i].Medium.Image)
+	}
+	next.VolumeIO = slices.Clone(s.VolumeIO)
+	for i := range next.VolumeIO {
+		next.VolumeIO[i].Volume = now(next.VolumeIO[i].Volume)
 	}
 	return &next
 }

@@ -117,6 +117,11 @@ func (s *Shape) addSetup(setup Setup) {
 	for _, d := range setup.Devices {
 		s.leaveOut("the device %q, %s of its host", d.Name, d)
 	}
+	for _, v := range setup.VolumeIO {
+		if !v.IO.IsZero() {
+			s.leaveOut("the iotune of %s", v.Volume.Local())
+		}
+	}
 	for _, d := range setup.Drives {
 		s.leaveOut("the cdrom with %s", cmp.Or(d.Medium.Image.Local(), "no medium"))
 	}

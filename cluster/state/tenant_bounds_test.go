@@ -129,6 +129,33 @@ func TestATenantKeepsItsNewestFinishedOperations(t *testing.T) {
 	}
 }
 
+func TestAFailedBackupIsKeptUntilOneHasSucceeded(t *testing.T) {
+	m := machineWithTeams(t)
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: levelDefaults}})
+	in := &Instance{Address: web0.In("ci"), UUID: "u", Host: h0}
+	m.st.Instances = m.st.Instances.With(string(in.Address), in)
+	for i := range 2 {
+		op := BackupOperation(&BackupJob{Asked: true}, Reason{})
+		op.ID, op.Instance, op.Phase, op.Ended = fmt.Sprint("9-", i), in.Address, Failed, m.now.Add(time.Duration(i))
+		m.st.Operations = m.st.Operations.With(op.ID, &op)
+	}
+	keptAfterTwoDays := func() (ids string) {
+		m.st, m.now = m.st.Reindex(), m.now.Add(2*keepFinished)
+		m.must(m.requestOf("ci", ""))
+		for id := range m.st.Operations.Prefix("9-") {
+			ids += id
+		}
+		return ids
+	}
+	if kept := keptAfterTwoDays(); kept != "9-1" || m.st.FailedBackups()[in.Address] == nil {
+		t.Errorf("kept %q, want the last failure", kept)
+	}
+	m.st.Backups = m.st.Backups.With("b", &Backup{ID: "b", Instance: in.Address, UUID: in.UUID, At: m.now})
+	if kept := keptAfterTwoDays(); kept != "" {
+		t.Errorf("kept %q after a backup", kept)
+	}
+}
+
 func TestATenantMakesALimitedNumberOfInstances(t *testing.T) {
 	m := machineWithTeams(t)
 	m.st.Lives = m.st.Lives.With("ci/instance.gone", maxLives)

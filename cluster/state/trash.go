@@ -7,9 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Holders returns a function that finds the instance, snapshot or volume which uses a file of a trash entry, or "" if
-// none does. A takeover may have put such a file back into use.
-func (st State) Holders() func(*Trash) spec.Address {
+// FileHolders returns the instance, snapshot or volume that uses each file, by HostedDisk.Key.
+func (st State) FileHolders() map[string]spec.Address {
 	by := map[string]spec.Address{}
 	note := func(a, host spec.Address, pool Pool, disks []Disk) {
 		key := PoolKey(host, pool) + keySep
@@ -56,13 +55,22 @@ func (st State) Holders() func(*Trash) spec.Address {
 		}
 	}
 	for _, v := range st.Volumes.All() {
-		by[v.UUID] = v.Address
 		note(v.Address, v.Host, v.Pool, []Disk{{Path: v.Path}})
 	}
 	for _, op := range st.Running() { // a reverting guest may already run on the old root disk
 		if op.Kind == Rebuilt && op.Build != nil {
 			note(op.Instance, op.Build.Host, op.Build.Pool, op.Build.OwnDisks())
 		}
+	}
+	return by
+}
+
+// Holders returns a function that finds the instance, snapshot or volume which uses a file of a trash entry, or "" if
+// none does. A takeover may have put such a file back into use.
+func (st State) Holders() func(*Trash) spec.Address {
+	by := st.FileHolders()
+	for _, v := range st.Volumes.All() {
+		by[v.UUID] = v.Address
 	}
 	return func(trash *Trash) spec.Address {
 		for _, d := range trash.Files() {

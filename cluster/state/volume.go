@@ -275,15 +275,17 @@ func (t *transition) renameVolumes(names map[spec.Address]spec.Address) {
 			*a = to
 		}
 	}
+	now := func(a spec.Address) spec.Address { return cmp.Or(names[a], a) }
 	t.Volumes = rebuildMap(t.Volumes, func(v *Volume) string { rename(&v.Address); return string(v.Address) })
 	t.followInstances()
 	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string { rename(&s.Volume); return string(s.Address) })
 	t.rewriteTables(func(in *Instance) {
-		in.Disks = slices.Clone(in.Disks)
+		in.Disks, in.Setup = slices.Clone(in.Disks), in.Setup.renamed(now)
 		for i := range in.Disks {
 			rename(&in.Disks[i].Volume.Address)
 		}
 	}, func(op *Operation) {
+		op.Setup = op.Setup.renamed(now)
 		if op.Volume != nil {
 			v := *op.Volume
 			rename(&v.Address)

@@ -33,7 +33,7 @@ import (
 
 // shapingExample writes something that shapes a guest. Its text has a %s for either of two values.
 type shapingExample struct {
-	attribute  string // its row in the table of attributes, or "" for an extra spec of the flavor
+	attribute  string // its row in the table of attributes, or "" for an extra spec of the flavor or a volume
 	field      string // its field of state.Setup, if it has one
 	text       string
 	one, other string
@@ -68,6 +68,8 @@ var shapingExamples = []shapingExample{
 		leftOutAs:   "the xml_patch of /domain/devices",
 		notInExport: onlyForTheHostStack},
 	{field: "IO", text: `"quota:disk_total_iops_sec" = "%s"`, one: "100", other: "200"},
+	{field: "VolumeIO", text: "volume \"data\" {\nsize = 1\niotune { total_iops_sec = %s }\n}\n", one: "100", other: "200",
+		leftOutAs: "the iotune of volume.data"},
 	{field: "Tuning", text: `"quota:cpu_shares" = "%s"`, one: "100", other: "200"},
 	{field: "Security", text: `"hw:tpm_version" = "%s"`, one: "2.0", other: "1.2"},
 }
@@ -113,13 +115,15 @@ network "lan" {
 
 // blocks returns a flavor and a guest with a value of the example, or without any for "". more goes into the guest.
 func (e shapingExample) blocks(value, more string) (flavor, guest string) {
-	var extraSpec string
-	if value != "" && e.attribute == "" {
+	var extraSpec, volume string
+	if value != "" && e.field == "VolumeIO" {
+		volume, more = fmt.Sprintf(e.text, value), more+"attach { volume = volume.data }"
+	} else if value != "" && e.attribute == "" {
 		extraSpec = fmt.Sprintf(e.text, value)
 	} else if value != "" {
 		more += fmt.Sprintf(e.text, value)
 	}
-	return "flavor \"s\" {\nvcpus = 1\nram = 512\ndisk = 1\nextra_specs = {" + extraSpec + "}\n}\n",
+	return "flavor \"s\" {\nvcpus = 1\nram = 512\ndisk = 1\nextra_specs = {" + extraSpec + "}\n}\n" + volume,
 		"instance \"x\" {\nflavor = flavor.s\nimage = image.os\nstate = \"stopped\"\n" + more + "\n}\n"
 }
 

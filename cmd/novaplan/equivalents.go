@@ -81,7 +81,7 @@ var equivalents = []equivalent{
 	{"image", "an image is a block of the spec; {schema image} shows what it takes"},
 	{"volume, disk, storage volume, attach-disk, server add volume",
 		"add a volume block, and an attach block to the instance, then {apply}; see {schema volume}"},
-	{"storage, pool, pool-list, vol-list", "a pool is a block of the spec; {status -o wide} lists the pools"},
+	{"storage, pool-list, vol-list", "a pool is a block of the spec; {pool usage} lists the pools and what fills them"},
 	{"network, net-list, attach-interface",
 		"a network is a block of the spec, which an instance names in a nic block; see {schema network}"},
 	{"flavor, profile", "a flavor is a block of the spec; {schema flavor} shows what it takes"},

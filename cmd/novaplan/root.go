@@ -104,7 +104,7 @@ func addCommands(root *cobra.Command, c *cli.Context) {
 	add("event", newReboot(c), newPasswd(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
 		newSnapshot(c), newBackup(c), newRestore(c), newDownload(c), newResolve(c), newTrash(c), newCancel(c))
 	add("look", newStatus(c), newExplain(c), newSSH(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c),
-		newEvents(c), newOutput(c), newInventory(c), newCapacity(c), newStacks(c), newWeb(c))
+		newEvents(c), newOutput(c), newInventory(c), newCapacity(c), newPool(c), newStacks(c), newWeb(c))
 	add("server", newServer(c), operator.NewCommand(c), newTLS(c), newToken(c),
 		newLogin(c), newLogout(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))

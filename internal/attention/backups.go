@@ -12,7 +12,7 @@ import (
 
 // addBackups lists the backups that fail, and those that are overdue.
 func (f *finder) addBackups() {
-	st, failed := f.State, map[spec.Address]*state.Operation{}
+	st, failed := f.State, f.State.FailedBackups()
 	for _, p := range planner.BackupProblems(st, st.Desired.Spec, f.Seen) {
 		f.add(keyOf(BackupFailing, p.Instance, ""), "its backup block won't work: "+p.Why,
 			"once that is mended, "+adviseBackup(p.Instance, st.Desired.BackupRules(p.Instance)))
@@ -22,7 +22,7 @@ func (f *finder) addBackups() {
 		if op.IsBackup() && !op.Phase.Final() {
 			sending[op.BackedUp()] = true
 		}
-		if last := failed[op.BackedUp()]; op.Phase == state.Failed && op.IsScheduledCopy() &&
+		if last := failed[op.BackedUp()]; op.Phase == state.Failed && op.IsScheduledCopy() && !op.IsBackup() &&
 			(last == nil || op.Ended.After(last.Ended)) {
 			failed[op.BackedUp()] = op
 		}
@@ -30,7 +30,7 @@ func (f *finder) addBackups() {
 	for turn := range planner.BackupTurns(st) {
 		a, noun := turn.Address, turn.Rules.Noun()
 		f.addKeptBackups(turn.Address, turn.Rules, sending[a])
-		if op := failed[a]; op != nil && op.Ended.After(turn.Since) {
+		if op := failed[a]; op != nil && (op.IsBackup() && turn.Rules.HasPlace() || op.Ended.After(turn.Since)) {
 			f.add(keyOf(BackupFailing, a, ""), fmt.Sprintf("its last %s failed: %s", noun, op.Error),
 				"once that is mended, "+adviseBackup(a, turn.Rules))
 		} else if f.IsUndecided(keyOf(DiskLost, a, "")) { // Its host wasn't seen.

@@ -9,8 +9,8 @@ import (
 // causes says of each built-in filter what is wrong with the hosts that it removes. A cause shows no host's load or
 // errors, so tenants may see it.
 var causes = map[string]string{
-	"retry":                          "tried before",
-	"host":                           "other than the one that it must be on",
+	"retry":                          "left behind or tried before",
+	"host":                           "other than the one that was named",
 	"availability_zone":              "in another zone",
 	"compute":                        "unreachable or out of service",
 	"pool":                           "without its pool",
@@ -37,7 +37,10 @@ var causes = map[string]string{
 func DescribeRejections(all []Rejection) string {
 	parts := make([]string, len(all))
 	for i, r := range all {
-		parts[i] = fmt.Sprintf("%d %s", r.Hosts, cmp.Or(causes[r.Filter], "ruled out by the filter "+r.Filter))
+		parts[i] = fmt.Sprintf("%d %s", r.Hosts, Cause(r.Filter))
 	}
 	return strings.Join(parts, ", ")
 }
+
+// Cause says what is wrong with the hosts that a filter removes, in words that follow their number.
+func Cause(filter string) string { return cmp.Or(causes[filter], "ruled out by the filter "+filter) }

@@ -6,6 +6,7 @@ type Facts struct {
 	Undeletable bool   // the trash has an earlier object of this address, which undelete would bring back instead
 	Snapshot    bool   // a scheduled backup is a snapshot in the instance's own pool
 	Migration   bool   // a confirmation is that of a migration, and not of a resize
+	Fills       bool   `json:",omitempty"` // a restore replaces only empty disks, which were made for it
 	Reverts     string // what a revert-rebuild undoes: "rebuild", "restore", "resolve" or "last revert"
 
 	// These quote the details, for a client that leaves something out or replaces it.

@@ -296,6 +296,8 @@ type Disk struct {
 	// Boot gives a volume the bus, device name and boot order that a root disk would have in its place.
 	Boot   bool     `json:"boot,omitempty"`
 	Limits IOLimits `json:"limits,omitzero"`
+	// Tuned is set if Limits replace those that the document of an adopted guest has for a volume, even if they are none.
+	Tuned bool `json:"tuned,omitempty"`
 	// LaidOut is set for a volume of a guest with Definition.NewHardware, whose Slot also decides its PCI address.
 	LaidOut bool `json:"laid_out,omitempty"`
 	// Ignition offers the file of a config drive through QEMU's fw_cfg as well, where CoreOS and Flatcar look for it.

@@ -166,10 +166,12 @@ func (r *Runner) domainDisks(inst *state.Instance) []hypervisor.Disk {
 			return p.Cache == spec.CacheNone && spec.CanonicalPath(p.Path) == spec.CanonicalPath(inst.PoolOf(d).Dir())
 		})
 		if d.IsVolume() {
+			_, isTuned := inst.Setup.LimitsOf(d.Volume.Address)
 			disks = append(disks, hypervisor.Disk{
 				Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
 				Slot: d.Volume.Slot, Serial: d.Volume.Serial, Uncached: uncached, LaidOut: inst.HasNewHardware(),
 				Boot: d.Volume.Boot, ReadOnly: d.Volume.ReadOnly, Limits: limitsOf(inst, d), Bus: d.Volume.Bus,
+				Tuned: isTuned,
 			})
 			continue
 		}

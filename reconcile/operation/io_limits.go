@@ -3,38 +3,48 @@ package operation
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// isLimited reports whether the flavor's I/O limits apply to a disk. As in Nova, they don't to further volumes.
-func isLimited(d state.Disk) bool {
-	return d.Volume.Boot || !d.IsVolume() && d.Role != string(hypervisor.DiskConfig)
-}
-
+// limitsOf returns the I/O limits of a disk. As in Nova, those of the flavor don't apply to further volumes.
 func limitsOf(inst *state.Instance, d state.Disk) hypervisor.IOLimits {
-	if !isLimited(d) {
+	switch {
+	case d.IsVolume() && !d.Volume.Boot:
+		limits, _ := inst.Setup.LimitsOf(d.Volume.Address)
+		return hypervisor.IOLimits(limits)
+	case d.Role == string(hypervisor.DiskConfig):
 		return hypervisor.IOLimits{}
 	}
 	return hypervisor.IOLimits(inst.Setup.OrNone().IO)
+}
+
+// disksWithNewLimits returns the disks whose limits aren't the recorded ones.
+func (r *Runner) disksWithNewLimits() ([]state.Disk, error) {
+	before, err := r.recordedInstance()
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(r.inst.Disks), func(d state.Disk) bool {
+		return limitsOf(before, d) == limitsOf(r.inst, d)
+	}), nil
 }
 
 func limitDisksStep() Step {
 	return Step{
 		Name: "limits", Does: "Give the disks of a running guest their new I/O limits.", Do: limitDisks,
 		Is: func(_ context.Context, r *Runner) (bool, error) {
-			before, err := r.recordedInstance()
-			return err == nil && before.Setup.OrNone().IO == r.inst.Setup.OrNone().IO, err
+			disks, err := r.disksWithNewLimits()
+			return err == nil && len(disks) == 0, err
 		},
 	}
 }
 
 func limitDisks(ctx context.Context, r *Runner) error {
-	for _, d := range r.inst.Disks {
-		if !isLimited(d) {
-			continue
-		}
+	disks, err := r.disksWithNewLimits()
+	for _, d := range disks {
 		err := r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
 			return h.LimitDisk(ctx, r.inst.UUID, d.Path, limitsOf(r.inst, d))
 		})
@@ -43,7 +53,7 @@ func limitDisks(ctx context.Context, r *Runner) error {
 			return err
 		}
 	}
-	return nil
+	return err
 }
 
 func tuneStep() Step {

@@ -3,6 +3,7 @@ package lang
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
@@ -15,6 +16,29 @@ var volumeLifecycleTable = newBodyTable("lifecycle block",
 	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).
 		withDefaultDoc("false").withDoc("refuses any plan that would delete the volume"),
 )
+
+var ioTuneTable = newBodyTable("iotune block", ioTuneFields()...)
+
+func ioTuneFields() (all []field[spec.IOLimits]) {
+	for name := range (spec.IOLimits{}).All {
+		what, unit, _ := strings.Cut(strings.TrimSuffix(name, "_sec"), "_")
+		all = append(all, newField(name, "number", func(a *arg, l *spec.IOLimits) {
+			if n, ok := a.integer(0, spec.MaxIOLimit); ok {
+				*l.Field(name) = n
+			}
+		}).withDefaultDoc("0, no limit").withDoc(map[string]string{"bytes": "bytes", "iops": "requests"}[unit]+
+			" a second that the guest may "+strings.Replace(what, "total", "read and write together", 1)))
+	}
+	return all
+}
+
+func addIOTune(a *arg, v *spec.Volume, _ string, l spec.IOLimits) {
+	if total, part := l.Conflict(); total != "" {
+		a.fail("Conflicting limits", "%s and %s exclude each other: limit either the total, or reads and writes.", total, part)
+		return
+	}
+	v.IOTune = l
+}
 
 var volumeTable = (&table[spec.Volume]{
 	kindName: "volume",
@@ -56,6 +80,8 @@ var volumeTable = (&table[spec.Volume]{
 	},
 	nested: []nestedBlock[spec.Volume]{
 		nestBackup("schedules backups of the volume alone", func(v *spec.Volume) **spec.Backup { return &v.Backup }),
+		nestBlock(blockInfo{name: "iotune", max: 1, doc: "limits the I/O of its guest; a change applies at once"},
+			ioTuneTable, nil, func(v *spec.Volume) { v.IOTune = spec.IOLimits{} }, addIOTune),
 		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"},
 			volumeLifecycleTable, nil,
 			func(v *spec.Volume) { v.Lifecycle = spec.Lifecycle{} },
@@ -131,24 +157,32 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 		}
 	}
 	ev.resolveVolumeBackups(s, has)
-	ev.checkLeftOutVolumes(s)
+	ev.checkBootVolumes(s)
 }
 
-// checkLeftOutVolumes refuses to leave out a boot volume, without which no guest could be brought back.
-func (ev *evaluator) checkLeftOutVolumes(s *spec.Spec) {
-	leftOut := map[spec.Address]string{}
+// checkBootVolumes refuses to leave out a boot volume, without which no guest could be brought back, and limits beside
+// those of its guest's flavor.
+func (ev *evaluator) checkBootVolumes(s *spec.Spec) {
+	special := map[spec.Address]*spec.Volume{}
 	for i := range s.Volumes {
-		if v := &s.Volumes[i]; v.NotInBackups {
-			leftOut[v.Address] = "in_backups"
-		} else if v.NotInReplicas {
-			leftOut[v.Address] = "in_replicas"
+		if v := &s.Volumes[i]; v.NotInBackups || v.NotInReplicas || !v.IOTune.IsZero() {
+			special[v.Address] = v
 		}
 	}
-	for i := 0; i < len(s.Instances) && len(leftOut) > 0; i++ {
-		boot := s.Instances[i].BootVolume()
-		if name := leftOut[boot]; name != "" {
-			ev.errorOnce(ev.attrRange(boot, name), "Boot volume left out", fmt.Sprintf(
-				"%s boots from it, and couldn't come back without it. Remove %s.", s.Instances[i].Address, name))
+	for i := 0; i < len(s.Instances) && len(special) > 0; i++ {
+		guest, name := s.Instances[i].Address, "in_replicas"
+		switch v := special[s.Instances[i].BootVolume()]; {
+		case v == nil:
+		case !v.IOTune.IsZero():
+			ev.errorOnce(ev.nestedRange(v.Address, "iotune"), "Limits of a boot volume", fmt.Sprintf(
+				"%s boots from it, so it has the limits of that guest's flavor. Write them into the flavor's extra_specs, "+
+					`such as "quota:disk_total_iops_sec".`, guest))
+		case v.NotInBackups:
+			name = "in_backups"
+			fallthrough
+		default:
+			ev.errorOnce(ev.attrRange(v.Address, name), "Boot volume left out", fmt.Sprintf(
+				"%s boots from it, and couldn't come back without it. Remove %s.", guest, name))
 		}
 	}
 }

@@ -98,13 +98,18 @@ func EstimateSize(s, shared *spec.Spec, address spec.Address, size Size) (*Outco
 		return out, nil
 	}
 	out.Spec.Instances = slices.Clone(s.Instances)
-	in := &out.Spec.Instances[at]
-	in.Flavor = cmp.Or(size.Flavor, out.derive(flavors[in.Flavor], size, address))
-	lines, where := size.arguments(), address.Block().Local()
-	if address.Module() != "" {
-		out.Notef("The block is in a module, and the edit would reach all its instances. The plan has only this one: " +
-			"pass the size through a variable of the module.")
-	} else if address != address.Block() {
+	in, lines, where := &s.Instances[at], size.arguments(), address.Block().Local()
+	inModule, reached := address.Module() != "", 0
+	for i := range out.Spec.Instances {
+		if other := &out.Spec.Instances[i]; i == at || inModule && other.Source == in.Source {
+			other.Flavor = cmp.Or(size.Flavor, out.derive(flavors[other.Flavor], size, other.Address))
+			reached++
+		}
+	}
+	if reached > 1 {
+		out.Notef("The block is in a module, so the edit reaches all its %d instances. To resize only one, pass the size "+
+			"through a variable of the module.", reached)
+	} else if !inModule && address != address.Block() {
 		if err := keepOthers(lines, elementsOf(s, address.Block()), address, sizeOf); err != nil {
 			return nil, err
 		}
@@ -121,7 +126,8 @@ func EstimateSize(s, shared *spec.Spec, address spec.Address, size Size) (*Outco
 	return out, nil
 }
 
-// keepOthers turns the arguments for one element of a block into expressions for all of them.
+// keepOthers turns the arguments for one element of a block into expressions for all of them. An element that takes its
+// figures from a flavor gets null, and so stays with that flavor.
 func keepOthers(lines [][2]string, all []*spec.Instance, one spec.Address, sizeOf func(*spec.Instance) Size) error {
 	iterator, key := hcltext.KeyOf(one)
 	for n := range lines {
@@ -134,6 +140,9 @@ func keepOthers(lines [][2]string, all []*spec.Instance, one spec.Address, sizeO
 			at := slices.IndexFunc(written, func(line [2]string) bool { return line[0] == name })
 			if at < 0 || name == "flavor" && in.Flavor.IsDerived() {
 				return fmt.Errorf("%s has no %s to keep: change the whole block in its file", in.Address, name)
+			}
+			if name != "flavor" && !in.Flavor.IsDerived() {
+				written[at][1] = "null"
 			}
 			if usual = cmp.Or(usual, written[at][1]); written[at][1] != usual {
 				_, key := hcltext.KeyOf(in.Address)

@@ -40,6 +40,8 @@ func TestResizeMatchesItsEdit(t *testing.T) {
 		{"flavor = flavor.l\n", "", "instance.web", whatif.Size{VCPUs: 8}},
 		{"vcpus = 1\n", "ram = 512", "instance.web", whatif.Size{RAM: 1536, Disk: 10240}},
 		{"count = 3\n", "flavor = flavor.s", "instance.web[1]", whatif.Size{Flavor: "flavor.l"}},
+		{"count = 3\nflavor = flavor.l\n", "", "instance.web[1]", whatif.Size{VCPUs: 5, RAM: 8192}},
+		{"count = 3\nflavor = flavor.l\n", "vcpus = count.index == 0 ? 2 : null", "instance.web[1]", whatif.Size{VCPUs: 5}},
 		{"count = 3\nram = 512\n", "vcpus = count.index + 1", "instance.web[1]", whatif.Size{VCPUs: 7}},
 		{"for_each = toset([\"a\", \"b\"])\nvcpus = 1\n", "ram = 512", `instance.web["b"]`, whatif.Size{RAM: 2048}},
 	} {
@@ -73,6 +75,25 @@ func TestNewInstanceMatchesItsBlock(t *testing.T) {
 	} {
 		if _, err := whatif.EstimateNew(before, &spec.Spec{}, n); err == nil || !strings.Contains(err.Error(), problem) {
 			t.Errorf("%+v: %v", n, err)
+		}
+	}
+}
+
+func TestResizeInAModuleReachesAllItsInstances(t *testing.T) {
+	s := load(t, more+web, "")
+	block, other := s.Instances[0], s.Instances[0]
+	other.Source.Line++
+	s.Instances = []spec.Instance{block, block, other}
+	for i, a := range []spec.Address{"module.a.instance.web", "module.b.instance.web", "module.a.instance.db"} {
+		s.Instances[i].Address = a
+	}
+	out, err := whatif.EstimateSize(s, &spec.Spec{}, "module.a.instance.web", whatif.Size{Flavor: "flavor.l"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []spec.Address{"flavor.l", "flavor.l", other.Flavor} {
+		if in := out.Spec.Instances[i]; in.Flavor != want {
+			t.Errorf("%s has %s, want %s", in.Address, in.Flavor, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ type Facts struct {
 	Undeletable bool   `json:"undeletable,omitempty" doc:"the trash has an earlier object of this address"`
 	Snapshot    bool   `json:"snapshot,omitempty" doc:"a scheduled backup is a snapshot in the instance's own pool"`
 	Migration   bool   `json:"migration,omitempty" doc:"a confirmation is that of a migration, and not of a resize"`
+	Fills       bool   `json:"fills,omitempty" doc:"a restore replaces only empty disks, which were made for it"`
 	Reverts     string `json:"reverts,omitempty" doc:"what is undone: rebuild, restore, resolve or last revert"`
 
 	AddressDetails []string `json:"address_details,omitempty" doc:"the details that name a new instance's IP addresses"`

@@ -53,6 +53,7 @@ type Change struct {
 	Address    string      `json:"address"`
 	Name       string      `json:"name,omitempty"` // display name
 	Action     string      `json:"action"`
+	Verb       string      `json:"verb,omitempty" doc:"what people call it, which is the name of its operation; the wording may change"`
 	From       string      `json:"from,omitempty"` // address of the host it leaves
 	To         string      `json:"to,omitempty"`   // address of the host it goes to
 	Reason     Reason      `json:"reason"`
@@ -104,12 +105,14 @@ type Placement struct {
 	Rejections []Rejection  `json:"rejections,omitempty"`
 	Nearest    *Nearest     `json:"nearest,omitempty"`
 	Ranked     []RankedHost `json:"ranked,omitempty"` // in explanations only
+	Note       string       `json:"note,omitempty" doc:"in explanations only: why the host isn't the best by weight"`
 }
 
 // Rejection counts the hosts that one filter removed.
 type Rejection struct {
 	Filter  string       `json:"filter"`
 	Hosts   int          `json:"hosts"`
+	Cause   string       `json:"cause,omitempty" doc:"what is wrong with these hosts, such as short of memory"`
 	Example string       `json:"example,omitempty"`
 	Reasons []HostReason `json:"reasons,omitempty"` // in explanations only
 }

@@ -22,7 +22,7 @@ type TrashItem struct {
 	Since    time.Time `json:"since"`
 	Expires  time.Time `json:"expires"`        // when it will be deleted
 	Back     string    `json:"back,omitempty"` // the command that restores it
-	Why      string    `json:"why,omitempty"`  // the reason why Back is empty
+	Why      string    `json:"why,omitempty"`  // the reason why Back is empty, or what must happen before it
 	Held     bool      `json:"held,omitempty" doc:"it doesn't expire, and stays until it is purged"`
 }
 

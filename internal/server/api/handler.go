@@ -136,6 +136,7 @@ func (h *Handler) registerRoutes() {
 	h.registerCertificateRoutes()
 	h.registerSecretRoutes()
 	h.registerTrashRoutes()
+	h.registerPoolRoutes()
 	h.registerStackRoutes()
 	h.registerExportRoutes()
 	h.registerDownloadRoute()

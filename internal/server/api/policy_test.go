@@ -45,6 +45,7 @@ var policies = map[string]string{
 	"DELETE /v1/tokens/{id}": "admin",
 	"POST /v1/notes":         "member",
 	"GET /v1/secrets/keys":   "admin",
+	"GET /v1/pools/usage":    "viewer",
 	"GET /v1/trash":          "viewer", "POST /v1/trash/purge": "admin",
 	"GET /v1/config": "admin", "DELETE /v1/config/{id}": "admin",
 	"GET /v1/certificates/revoked": "admin", "POST /v1/certificates/revoked": "admin",

@@ -258,6 +258,12 @@ type UsageSampler interface {
 	SampledUsage() map[string]*wire.Usage
 }
 
+// Pools is an optional interface of a Planner that can say what fills the pools.
+type Pools interface {
+	// PoolUsage reads the pool and the host with these names, or all for "".
+	PoolUsage(ctx context.Context, pool, host string) ([]planner.PoolUsage, error)
+}
+
 // Trash is an optional interface of a Planner that can list and empty the trash.
 type Trash interface {
 	// Trash lists the items in the trash.

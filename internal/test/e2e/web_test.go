@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,14 +56,46 @@ func TestWeb(t *testing.T) {
 	c.lead(alpha)
 	before := c.ticks("instance.web", "instance.desktop")
 
-	program, _ := build() // the servers run it already
-	browsertest.RunVia(t, c.desk.CommandPrefix(), "lab.js", append(c.env,
-		"PROGRAM="+program.path, "SPEC_DIR="+c.dir, "EXPIRED_LINK="+expired,
-		"FOLLOWER=https://"+gamma.machine.Address+":"+apiPort, fmt.Sprint("LEADER_PID=", alpha.process.Process.Pid),
-		"XDG_CONFIG_HOME="+c.config, "XDG_CACHE_HOME="+filepath.Join(program.dir, "cache"),
-	)...)
+	c.browse("lab.js", alpha, gamma, "SPEC_DIR="+c.dir, "EXPIRED_LINK="+expired)
 	c.ranOn(before)
 	c.witness.none(t)
+}
+
+const webBackups = `
+instance "db" {
+  flavor = flavor.tiny
+  image  = image.linux
+  pool   = pool.local
+  nic { network = network.lan }
+  backup {
+    interval = "24h"
+    pool     = pool.shared
+  }
+}
+`
+
+// TestWebBackups backs a guest up in Chromium, kills the leader, and restores the guest in the same tab.
+func TestWebBackups(t *testing.T) {
+	tier.Of(t, tier.All)
+	browsertest.Require(t)
+	t.Parallel()
+	c := newTrio(t, webBackups)
+	c.apply()
+	c.ticks("instance.db")
+	c.lead(c.member("alpha"))
+	c.browse("lab-backups.js", c.member("alpha"), c.member("gamma"))
+	c.witness.none(t)
+}
+
+// browse runs a script whose browser talks only to the follower, and which may kill the leader.
+func (c *trio) browse(script string, leader, follower *member, env ...string) {
+	c.t.Helper()
+	program, _ := build() // the servers run it already
+	browsertest.RunVia(c.t, c.desk.CommandPrefix(), script, slices.Concat(c.env, env, []string{
+		"PROGRAM=" + program.path, "FOLLOWER=https://" + follower.machine.Address + ":" + apiPort,
+		fmt.Sprint("LEADER_PID=", leader.process.Process.Pid),
+		"XDG_CONFIG_HOME=" + c.config, "XDG_CACHE_HOME=" + filepath.Join(program.dir, "cache"),
+	})...)
 }
 
 // addSetting adds a line to a member's configuration, for its next start.

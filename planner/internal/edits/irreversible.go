@@ -35,7 +35,7 @@ func whyIrreversible(given *input.Given, ch *plan.Change) string {
 	case plan.ActRebuildElsewhere:
 		return "it starts from its image, without the data of its local disks"
 	case plan.ActTerminate, plan.ActRebuild, plan.ActRestoreBackup:
-		if in, ok := given.State.Instances.Get(string(ch.Address)); ok && in.TrashRetention == 0 {
+		if in, ok := given.State.Instances.Get(string(ch.Address)); ok && in.TrashRetention == 0 && !ch.Facts.Fills {
 			return noTrash
 		}
 	case plan.ActDiscard:

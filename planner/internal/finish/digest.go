@@ -283,6 +283,9 @@ func (w *hasher) setup(s *state.Setup) {
 	if !s.Tuning.IsZero() || s.Security != (spec.BootSecurity{}) {
 		w.text(fmt.Sprint("tuning ", s.Tuning, s.Security))
 	}
+	for _, v := range s.VolumeIO {
+		w.text(fmt.Sprint("iotune ", v))
+	}
 	w.flag("smbios "+s.SMBIOSUUID, s.SMBIOSUUID != "")
 	for _, d := range s.Devices {
 		w.strings([]string{"device", d.Name, d.String()})

@@ -205,7 +205,9 @@ func countOwn(st state.State, tenant string) (wanted, existing int) {
 func countLostDisks(given *input.Given, ch *plan.Change) int {
 	switch ch.Action {
 	case plan.ActDeleteVolume, plan.ActRebuild, plan.ActRevertRebuild, plan.ActRestoreBackup:
-		return 1
+		if !ch.Facts.Fills {
+			return 1
+		}
 	case plan.ActTerminate, plan.ActRebuildElsewhere:
 		in, _ := given.State.Instances.Get(string(ch.Address))
 		if s, shelved := given.State.Shelved.Get(string(ch.Address)); shelved && s.Instance.IsVolumeBacked() {

@@ -9,14 +9,30 @@ import (
 )
 
 // WantedSetup returns the setup that a block asks for. have is the recorded one, or nil for a new instance. The
-// limits and the boot security are those of have.
+// flavor's limits and the boot security are those of have.
 func WantedSetup(given *input.Given, in *spec.Instance, have *state.Setup) *state.Setup {
 	return &state.Setup{
 		Drives: wantedDrives(given, in, have.OrNone().Drives),
 		Boot:   in.Boots(), Properties: in.Properties, Patch: in.XMLPatch, IO: have.OrNone().IO,
 		Tuning: have.OrNone().Tuning, Security: have.OrNone().Security, SMBIOSUUID: in.SMBIOSUUID,
-		Devices: in.Devices,
+		Devices: in.Devices, VolumeIO: WantedVolumeIO(given, in, have),
 	}
+}
+
+// WantedVolumeIO returns the limits of the volumes that a block attaches.
+func WantedVolumeIO(given *input.Given, in *spec.Instance, have *state.Setup) (all []state.VolumeIO) {
+	for _, at := range in.Attach {
+		_, isTuned := have.LimitsOf(at.Volume)
+		if v := given.Index.Volumes[at.Volume]; v != nil && (isTuned || !v.IOTune.IsZero()) {
+			all = append(all, state.VolumeIO{Volume: at.Volume, IO: v.IOTune})
+		}
+	}
+	return all
+}
+
+// AsksForSetup reports whether a block, or one of its volumes, asks for something that a state.Setup records.
+func AsksForSetup(given *input.Given, in *spec.Instance) bool {
+	return in.HasSetup() || WantedVolumeIO(given, in, nil) != nil
 }
 
 // wantedDrives returns a drive for each cdrom block. A medium stays in the drive that it is in, so that a running guest
@@ -60,7 +76,7 @@ func wantedDrives(given *input.Given, in *spec.Instance, have []state.Drive) []s
 func WithWantedSetup(given *input.Given, in *spec.Instance, b *state.Instance) *state.Instance {
 	flavor := given.Index.FlavorOfGuest(in.Address, b.Flavor)
 	inherited := b.InheritedProperties(given.Index.Images[b.Image])
-	if b.Setup == nil && !in.HasSetup() && len(flavor.Extras())+len(inherited) == 0 || b.Found != nil {
+	if b.Setup == nil && !AsksForSetup(given, in) && len(flavor.Extras())+len(inherited) == 0 || b.Found != nil {
 		return b
 	}
 	setup := WantedSetup(given, in, b.Setup)

@@ -222,7 +222,8 @@ func isResetLive(st state.State, op *state.Operation, e observed.HandEdit) bool 
 		return false
 	}
 	was, has := have.Setup.OrNone(), func(part string) bool { return strings.Contains(e.Path, part) }
-	return has("/disk[") && has("/source") || has("/iotune") && was.IO != op.Setup.IO ||
+	return has("/disk[") && has("/source") ||
+		has("/iotune") && (was.IO != op.Setup.IO || !slices.Equal(was.VolumeIO, op.Setup.VolumeIO)) ||
 		(has("/bandwidth") || has("/cputune")) && was.Tuning != op.Setup.Tuning
 }
 

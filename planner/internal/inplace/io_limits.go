@@ -2,6 +2,7 @@ package inplace
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -56,4 +57,22 @@ func limitChanges(have, want *state.Setup) []plan.AttributeChange {
 		return set
 	}
 	return ownPropertyChanges(describe(have), describe(want))
+}
+
+// volumeLimitChanges lists the differences in the limits of the volumes that stay or come.
+func volumeLimitChanges(have, want *state.Setup) (diffs []plan.AttributeChange) {
+	for _, v := range want.VolumeIO {
+		describe := func(l spec.IOLimits) map[string]string {
+			set := map[string]string{}
+			for name, limit := range l.All {
+				if limit > 0 {
+					set[string(v.Volume.Local())+" "+name] = strconv.FormatInt(limit, 10)
+				}
+			}
+			return set
+		}
+		had, _ := have.LimitsOf(v.Volume)
+		diffs = append(diffs, ownPropertyChanges(describe(had), describe(v.IO))...)
+	}
+	return diffs
 }

@@ -22,20 +22,20 @@ import (
 // differ from its block. Media change at once, and the rest at the guest's next start.
 func (u *Updater) updateSetup(inst *fleet.Instance) {
 	flavor := u.futureFlavor(inst)
-	if inst.Have.Setup == nil && !inst.Want.HasSetup() && len(flavor.Extras()) == 0 && !inst.Rebuilt {
+	isPlain := inst.Have.Setup == nil && !images.AsksForSetup(u.given, inst.Want)
+	if isPlain && len(flavor.Extras()) == 0 && !inst.Rebuilt {
 		return
 	}
 	limits, tuning := u.wantedLimits(inst, flavor)
 	security := u.wantedSecurity(inst, flavor)
-	if inst.Domain == nil || inst.Have.Setup == nil && !inst.Want.HasSetup() && limits.IsZero() && tuning.IsZero() &&
-		security == (spec.BootSecurity{}) {
+	if inst.Domain == nil || isPlain && limits.IsZero() && tuning.IsZero() && security == (spec.BootSecurity{}) {
 		return
 	}
 	have, want := inst.Have.Setup.OrNone(), images.WantedSetup(u.given, inst.Want, inst.Have.Setup)
 	want.IO, want.Tuning, want.Security = limits, tuning, security
 	diffs := slices.Concat(driveChanges(have.Drives, want.Drives), bootChanges(have.Boot, want.Boot),
 		ownPropertyChanges(have.Properties, want.Properties), patchChanges(have.Patch, want.Patch),
-		limitChanges(&have, want), deviceChanges(have.Devices, want.Devices))
+		limitChanges(&have, want), volumeLimitChanges(&have, want), deviceChanges(have.Devices, want.Devices))
 	if was, now := have.SMBIOSUUID, want.SMBIOSUUID; was != now {
 		diffs = append(diffs,
 			plan.AttributeChange{Name: "smbios_uuid", Old: cmp.Or(was, inst.Have.UUID), New: cmp.Or(now, inst.Have.UUID)})
@@ -80,9 +80,9 @@ func describeReach(have, want *state.Setup) string {
 	if have.Tuning.CPUShares > 0 && want.Tuning.CPUShares == 0 {
 		return "no interruption; it keeps its CPU shares and hardware until its next start, other limits apply at once"
 	}
-	if have.IO != want.IO || have.Tuning != want.Tuning {
+	if have.IO != want.IO || have.Tuning != want.Tuning || !slices.Equal(have.VolumeIO, want.VolumeIO) {
 		rest := *want
-		rest.IO, rest.Tuning = have.IO, have.Tuning
+		rest.IO, rest.Tuning, rest.VolumeIO = have.IO, have.Tuning, have.VolumeIO
 		if rest.Equal(have) {
 			return "no interruption; the limits apply at once"
 		}

@@ -46,9 +46,13 @@ func OnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 	}
 	j := out.Perform(inst, state.RestoreOperation(inst.Have, &r.job, draft.AskReason(ask)), plan.ActRestoreBackup)
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
-	j.Change.Details = append(r.describe(),
-		"what is replaced goes to the trash for "+phrase.Duration(inst.Have.TrashRetention))
-	out.ReplacedDisks += len(r.replaced) - 1
+	j.Change.Details = r.describe()
+	j.Change.Facts.Fills = !inst.Domain.Power.Active() && hasEmptyDisks(given.State, inst.Have)
+	if !j.Change.Facts.Fills {
+		j.Change.Details = append(j.Change.Details,
+			"what is replaced goes to the trash for "+phrase.Duration(inst.Have.TrashRetention))
+		out.ReplacedDisks += len(r.replaced) - 1
+	}
 }
 
 // LostOnRequest decides the disks of an instance on a fenced host that is to be restored on another. It sets Restore,

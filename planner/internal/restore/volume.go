@@ -60,13 +60,15 @@ func VolumeOnRequest(given *input.Given, volumes *volume.Ledger, out *draft.Draf
 	}) {
 		from += "; nothing is copied"
 	}
-	out.Track(v.Address, out.Add(j, &plan.Change{
+	change := &plan.Change{
 		Address: v.Address, Name: v.Address.Short(), Action: plan.ActRestoreBackup, From: host, Reason: j.Op.Reason,
-		Details: []string{
-			fmt.Sprintf("as of %s, from %s", phrase.Time(given.State.SourceOf(job).At), from),
-			"what is replaced goes to the trash for " + phrase.Duration(v.TrashRetention),
-		},
-	}))
+		Details: []string{fmt.Sprintf("as of %s, from %s", phrase.Time(given.State.SourceOf(job).At), from)},
+		Facts:   plan.Facts{Fills: isEmptyVolume(given.State, v)},
+	}
+	if !change.Facts.Fills {
+		change.Details = append(change.Details, "what is replaced goes to the trash for "+phrase.Duration(v.TrashRetention))
+	}
+	out.Track(v.Address, out.Add(j, change))
 	return nil
 }
 

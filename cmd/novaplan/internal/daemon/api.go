@@ -375,6 +375,15 @@ func (b *apiBackend) Standing() (drift.Status, bool) {
 	return active.DriftStatus()
 }
 
+// PoolUsage says what fills the pools.
+func (b *apiBackend) PoolUsage(ctx context.Context, pool, host string) (all []planner.PoolUsage, err error) {
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		all, err = c.PoolUsage(ctx, pool, host)
+		return err
+	})
+	return all, err
+}
+
 // Trash lists the entries of the trash.
 func (b *apiBackend) Trash(ctx context.Context) (all []planner.TrashItem, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {

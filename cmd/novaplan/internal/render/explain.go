@@ -122,7 +122,7 @@ func (t *explainText) writePlacement(p *wire.Placement) {
 	left := p.Candidates
 	for _, r := range p.Rejections {
 		left -= r.Hosts
-		t.line("  %-32s removed %d", r.Filter, r.Hosts)
+		t.line("  %-32s removed %d %s", r.Filter, r.Hosts, r.Cause)
 		t.writeReasons(&r)
 	}
 	t.line("  %-32s %d", "left to choose from", left)
@@ -130,9 +130,8 @@ func (t *explainText) writePlacement(p *wire.Placement) {
 		t.line("Nearest miss: %s, %s", t.name(n.Host), n.Message)
 	}
 	t.writeRanking(p)
-	if p.Host != "" && (len(p.Ranked) == 0 || p.Ranked[0].Host != p.Host) {
-		t.line("%s wasn't chosen by weight: the instance was placed together with others, or for the reason above.",
-			t.name(p.Host))
+	if p.Note != "" {
+		t.line("%s", p.Note)
 	}
 }
 

@@ -1,6 +1,9 @@
 package render
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
@@ -87,6 +90,12 @@ func signOf(c *wire.Change) sign {
 	s, ok := signs[c.Action]
 	if !ok {
 		s = sign{"~", c.Action, rankChange}
+	}
+	if c.Action == "restore-backup" || c.Action == "restart" && strings.HasSuffix(c.Verb, "resize") {
+		s.word = cmp.Or(c.Verb, s.word)
+	}
+	if c.KnownFacts().Fills {
+		s.text, s.rank = "+", rankCreate
 	}
 	if isScheduledSnapshot(c) {
 		s = sign{s.text, "snapshot due", s.rank}

@@ -59,7 +59,8 @@ func (t *Table) Cells(cells ...Cell) {
 	t.rows = append(t.rows, cells)
 }
 
-// String lays the table out. Columns without any text but the heading are left out.
+// String lays the table out. Columns without any text but the heading are left out. In the others, an empty cell is a
+// dash, so that awk counts the same columns in each row. A missing sentence at the end needs none.
 func (t *Table) String() string {
 	l := t.layOut()
 	var b strings.Builder
@@ -129,6 +130,10 @@ func (t *Table) line(row []Cell, l layout) string {
 	for i, cell := range row {
 		if l.widths[i] == 0 {
 			continue
+		}
+		hasHeading := i < len(t.rows[0]) && t.rows[0][i].Text != ""
+		if cell.Text == "" && hasHeading && !(t.Prose && i == len(l.widths)-1) {
+			cell = Cell{Text: "-"}
 		}
 		if i == l.prose {
 			lines := Fill(advise.Fields(cell.Text), " ", MaxWidth-start)

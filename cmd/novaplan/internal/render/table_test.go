@@ -41,3 +41,13 @@ func TestWideCharactersKeepTheColumns(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
+
+func TestEmptyCellsKeepTheColumns(t *testing.T) {
+	table := Table{Prose: true}
+	table.Row("A", "B", "C", "NOTE")
+	table.Row("a", "", "c", "")
+	table.Row("a", "b", "", "late")
+	if got, want := table.String(), "A  B  C  NOTE\na  -  c\na  b  -  late\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

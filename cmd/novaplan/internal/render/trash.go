@@ -28,6 +28,8 @@ func Trash(w io.Writer, all *wire.Wastes, o Options) error {
 		}
 		if one.Back == "" {
 			back = "(" + one.Why + ")"
+		} else if one.Why != "" {
+			back += ", " + one.Why
 		}
 		t.Row(one.Address, one.Name, one.What, phrase.Bytes(one.Bytes), host, keptUntil(one.Expires, one.Held),
 			guest(one), back)

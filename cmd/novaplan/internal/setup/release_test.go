@@ -27,6 +27,7 @@ var sinceRelease = map[string]string{
 	"DownloadRequest.bookmark":  "it repeats what a newer server has sent",
 	"DownloadRequest.length":    "only the new command backup serve sends it",
 	"DownloadRequest.offset":    "only the new command backup serve sends it",
+	"GET /v1/pools/usage":       "only the new command pool usage sends it",
 	"TakeoverRequest.use":       "only the new flag -use sends it",
 }
 

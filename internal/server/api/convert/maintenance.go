@@ -4,6 +4,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -102,7 +103,7 @@ func FromPlaced(p *state.Placement) *wire.Placed {
 		out.Placement = &wire.Placement{
 			Host: d.Host, Candidates: d.Candidates,
 			Rejections: Each(d.Rejections, func(r *state.Rejection) wire.Rejection {
-				return wire.Rejection{Filter: r.Filter, Hosts: r.Hosts, Example: r.Example}
+				return wire.Rejection{Filter: r.Filter, Hosts: r.Hosts, Cause: placement.Cause(r.Filter), Example: r.Example}
 			}),
 			Ranked: Each(d.Best, func(h *state.Weighed) wire.RankedHost {
 				return wire.RankedHost{Host: h.Host, Weight: h.Weight,

@@ -2,6 +2,7 @@ package convert
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -18,7 +19,7 @@ func FromPlan(p *plan.Plan) *wire.Plan {
 		FormatVersion: wire.PlanFormat,
 		Base:          p.Base,
 		Digest:        p.Digest,
-		Changes:       Each(p.Changes, FromChange),
+		Changes:       fromChanges(p),
 		Unplaced:      Each(p.Unplaced, FromUnplaced),
 		Errors:        Each(p.Errors, FromMessage),
 		Warnings:      Each(p.Warnings, FromMessage),
@@ -75,6 +76,29 @@ func Each[T, U any](in []T, f func(*T) U) []U {
 	return out
 }
 
+// fromChanges converts the changes of a plan, and calls each as its progress and the history will.
+func fromChanges(p *plan.Plan) []wire.Change {
+	names := make(map[string]string, len(p.Operations))
+	for i := range p.Operations {
+		if op := &p.Operations[i]; op.Action != state.CheckReady {
+			names[op.ID] = op.Variant().Name
+		}
+	}
+	return Each(p.Changes, func(c *plan.Change) wire.Change {
+		w := FromChange(c)
+		own := slices.DeleteFunc(Each(c.Operations, func(id *string) string { return names[*id] }),
+			func(name string) bool { return name == "" })
+		switch own = slices.Compact(own); {
+		case c.Action == plan.ActDiscard:
+			w.Verb = "delete"
+		case c.Action == plan.ActContinue, c.Action == plan.ActMove, c.Action == plan.ActResume:
+		case len(own) == 1:
+			w.Verb = own[0]
+		}
+		return w
+	})
+}
+
 // FromChange converts a planned change.
 func FromChange(c *plan.Change) wire.Change {
 	w := wire.Change{
@@ -113,7 +137,7 @@ func FromPlacement(p *placement.Placement) *wire.Placement {
 }
 
 func fromRejection(r *placement.Rejection) wire.Rejection {
-	w := wire.Rejection{Filter: r.Filter, Hosts: r.Hosts, Example: r.Example}
+	w := wire.Rejection{Filter: r.Filter, Hosts: r.Hosts, Cause: placement.Cause(r.Filter), Example: r.Example}
 	if len(r.Reasons) > 0 {
 		w.Reasons = Each(r.Reasons, func(h *placement.HostReason) wire.HostReason {
 			return wire.HostReason{Host: string(h.Host), Message: h.Message}

@@ -19,9 +19,13 @@ func (f *Folder) addFound() error {
 	index, prefix, before := f.st.Desired.Index, f.tenant+"/", len(f.Spec.Instances)
 	for _, v := range f.st.Volumes.Prefix(prefix) {
 		if index.Volumes[v.Address] == nil {
+			var limits spec.IOLimits
+			if in, ok := f.st.Instances.Get(string(v.Instance)); ok {
+				limits, _ = in.Setup.LimitsOf(v.Address)
+			}
 			f.Spec.Volumes = append(f.Spec.Volumes, spec.Volume{
 				Address: v.Address, Name: v.Serial, Size: spec.MiB(v.Bytes >> 20), Pool: f.poolAt(v.Pool),
-				TrashRetention: v.TrashRetention,
+				TrashRetention: v.TrashRetention, IOTune: limits,
 			})
 		}
 	}

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"cmp"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/server/api/convert"
@@ -30,6 +32,10 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 			e.Since, e.Placed = string(p.Action)+": "+p.Reason.Message, convert.FromPlaced(p)
 		}
 	}
+	noteChoice(e.Placement, e.Names)
+	if e.Placed != nil {
+		noteChoice(e.Placed.Placement, e.Names)
+	}
 	if found.Change != nil {
 		change := convert.FromChange(found.Change)
 		e.Change = &change
@@ -39,6 +45,14 @@ func Explain(found *planner.Explanation, st state.State, desired *spec.Spec) *wi
 		e.Unplaced = &unplaced
 	}
 	return e
+}
+
+// noteChoice says so if the host of a placement, which may be nil, isn't the one with the best weight.
+func noteChoice(p *wire.Placement, names map[string]string) {
+	if p != nil && p.Host != "" && (len(p.Ranked) == 0 || p.Ranked[0].Host != p.Host) {
+		p.Note = cmp.Or(names[p.Host], p.Host) +
+			" wasn't chosen by weight: the instance was placed together with others, or for the reason above."
+	}
 }
 
 // placementReason returns the reason of the last operation that created or moved the instance.

@@ -138,7 +138,8 @@ declare namespace wire {
 
   interface Attribute { name: string; old: string; new: string }
   interface Change {
-    address: string; name?: string; action: string; from?: string; to?: string; interrupts: boolean;
+    address: string; name?: string; action: string; verb?: string; facts?: { fills?: boolean };
+    from?: string; to?: string; interrupts: boolean;
     reason: Reason; details?: string[]; attributes?: Attribute[];
     texts?: { name: string; lines: string[] }[]; weakens?: string[]; irreversible?: string; anew?: boolean;
   }
@@ -150,7 +151,10 @@ declare namespace wire {
   }
   interface Placement {
     host?: string; candidates: number; ranked?: RankedHost[]; nearest?: { host: string; message: string };
-    rejections?: { filter: string; hosts: number; example?: string; reasons?: { host: string; message: string }[] }[];
+    rejections?: {
+      filter: string; hosts: number; cause?: string; example?: string; reasons?: { host: string; message: string }[];
+    }[];
+    note?: string;
   }
   interface Unplaced { address: string; reason: Reason; placement?: Placement }
   interface Survival {
@@ -166,7 +170,7 @@ declare namespace wire {
   interface Plan {
     base: number; digest: string; text?: string; read_only?: string; survival?: Survival;
     changes: Change[]; unplaced: Unplaced[]; errors: Message[]; warnings: Message[];
-    operations: unknown[]; cancel?: string[]; hosts: { address: string; name: string }[];
+    operations: unknown[]; cancel?: string[]; hosts: { address: string; name: string; reachable: boolean }[];
     summary: { interrupt: number; lost_disks: number; estimate_seconds?: number; unseen_hosts: number };
   }
   interface Ask {

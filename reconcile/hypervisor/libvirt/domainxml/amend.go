@@ -1,6 +1,7 @@
 package domainxml
 
 import (
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"path"
@@ -63,7 +64,8 @@ func Amend(text string, def hypervisor.Definition) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return root.Document(slices.Concat(amendSize(root, was, def), amendFormats(devices, def), volumes, nics)...), nil
+	return root.Document(slices.Concat(amendSize(root, was, def), amendFormats(devices, def),
+		amendLimits(devices, def), volumes, nics)...), nil
 }
 
 // amendSize keeps a balloon and spare vCPUs as long as the size stays, and spare vCPUs as long as there are enough.
@@ -106,6 +108,26 @@ func amendFormats(devices *xmlpatch.Element, def hypervisor.Definition) (edits [
 		if at >= 0 && driver != nil && driver.Attr("type") != def.Disks[at].Format &&
 			slices.ContainsFunc(def.Renames, func(r hypervisor.DiskRename) bool { return r.To == file }) {
 			edits = append(edits, driver.UpdateAttr("type", def.Disks[at].Format))
+		}
+	}
+	return edits
+}
+
+// amendLimits replaces the I/O limits of the volumes that are Tuned.
+func amendLimits(devices *xmlpatch.Element, def hypervisor.Definition) (edits []xmlpatch.Splice) {
+	for _, e := range devices.All("disk") {
+		file := SourcePath(e.Child("source"))
+		at := slices.IndexFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Path == file && d.Tuned })
+		if at < 0 {
+			continue
+		}
+		if old := e.Child("iotune"); old != nil {
+			edits = append(edits, old.Replace(""))
+		}
+		if limits := def.Disks[at].Limits; limits != (hypervisor.IOLimits{}) {
+			var text strings.Builder
+			_ = xml.NewEncoder(&text).EncodeElement(ioTune(limits), xml.StartElement{Name: xml.Name{Local: "iotune"}})
+			edits = append(edits, e.Append(text.String()))
 		}
 	}
 	return edits

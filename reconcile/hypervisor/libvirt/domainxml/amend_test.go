@@ -135,6 +135,33 @@ func TestAmendRemovesDetachedVolume(t *testing.T) {
 	}
 }
 
+// Limits that somebody has written by hand stay, unless the volume has had an iotune block.
+func TestAmendLimitsOfAVolume(t *testing.T) {
+	text, def := asFound(t, "testdata/found/db-disks.xml")
+	own := strings.Count(text, "<iotune>")
+	for _, c := range []struct {
+		limits hypervisor.IOLimits
+		tuned  bool
+		want   string
+	}{
+		{hypervisor.IOLimits{TotalIOPS: 77}, true, "<total_iops_sec>77<"},
+		{hypervisor.IOLimits{ReadIOPS: 78}, true, "<iotune><read_iops_sec>78</read_iops_sec></iotune>"},
+		{hypervisor.IOLimits{}, false, "<read_iops_sec>78<"},
+		{hypervisor.IOLimits{}, true, ""},
+	} {
+		def.Disks = []hypervisor.Disk{
+			{Path: "/p/np-1-volume.qcow2", Format: "qcow2", Role: hypervisor.DiskVolume, Limits: c.limits, Tuned: c.tuned},
+		}
+		var err error
+		if text, err = Amend(text, def); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(text, c.want) || strings.Count(text, "<iotune>") != own+min(len(c.want), 1) {
+			t.Fatalf("%+v:\n%s", c, text)
+		}
+	}
+}
+
 func FuzzAmend(f *testing.F) {
 	text, def := asFound(f, "testdata/found/nat-portgroup.xml")
 	f.Add(text)

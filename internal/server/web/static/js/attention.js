@@ -1,4 +1,4 @@
-// "Needs attention": decisions first, then failures, then work under way. Each line has one link.
+// "Needs attention": the plans that wait, the rest of the server's list, and the work under way. Each line has one link.
 
 import { byCause } from './alike.js';
 import { h } from './dom.js';
@@ -7,7 +7,7 @@ import { count, dotted, duration, stackLabel } from './format.js';
 import { href } from './location.js';
 import { isOperator, secondsSince, store } from './store.js';
 import { ago, hrefOf, nameOf, progressBar, withCode } from './widgets.js';
-import { describeProgress, recentFailures, requestsUnderWay, subjectOf, verbOf } from './work.js';
+import { describeProgress, requestsUnderWay } from './work.js';
 
 /** @typedef {{tone: string, title: string, text: import('./dom.js').Child, href?: string, verb?: string}} Item */
 
@@ -79,38 +79,33 @@ function listedItem([first, ...others]) {
   };
 }
 
-/** The server's list but for the plans, which have their own lines, and then recent failures. @returns {Item[]} */
-function failures() {
-  const { attention: listed = [], attention_omitted: omitted, folder, unapplied, waiting, revision } = store.summary;
-  const shown = listed.filter(({ kind, subject }) => kind !== 'plan_waiting' || store.hosts.has(subject));
-  const items = byCause(shown.map((item) => (
+/** A plan that waits has a line of its own. @param {wire.Attention} item */
+const hasNoOwnLine = ({ kind, subject }) => kind !== 'plan_waiting' || store.hosts.has(subject);
+
+/** Returns the server's items that match, those with one cause together. */
+export function listedItems(matches = hasNoOwnLine) {
+  const shown = (store.summary.attention ?? []).filter(matches);
+  return byCause(shown.map((item) => (
     { ...item, code: item.kind + item.severity, address: item.subject, summary: item.problem, detail: undefined }
   ))).map(listedItem);
-  if (omitted) {
-    items.push({ tone: 'warn', title: count(omitted, 'more item'), text: h('code', 'novaplan status -o wide') });
-  }
-  if (unapplied && !folder?.problem && !waiting.length) {
-    items.push({
-      tone: '', title: 'The folder differs from the applied spec', href: '#/spec',
-      text: ['Run ', h('code', 'novaplan apply'), ` in ${folder?.path}`,
-        revision > 0 && `, or put the files back as in revision ${revision}`, '.'],
-    });
-  }
-  for (const [first, ...others] of recentFailures()) {
-    items.push({
-      tone: 'bad', title: `Failed: ${verbOf(first)} ${nameOf(subjectOf(first))}`,
-      text: dotted(first.error, others.length && `${others.length} more failed`),
-      href: href('operations', first.request),
-    });
-  }
-  return items;
+}
+
+/** Says how many items the server has left out, and that a folder isn't applied, which is no fault. */
+function remarks() {
+  const { attention_omitted: omitted, folder, unapplied, waiting, revision } = store.summary;
+  return [
+    Boolean(omitted) &&
+      h('p.meta', h('code', 'novaplan status -o wide'), ` lists ${count(omitted ?? 0, 'more item')}.`),
+    unapplied && !folder?.problem && !waiting.length && h('p.meta',
+      h('a', { href: '#/spec' }, 'The folder differs from the applied spec'), '. Run ', h('code', 'novaplan apply'),
+      ` in ${folder?.path}`, revision > 0 && `, or put the files back as in revision ${revision}`, '.'),
+  ];
 }
 
 /** Whether the list has nothing that would contradict "all as wanted". */
 export function isAllWell() {
   const { attention: listed = [], attention_omitted: omitted, unapplied, waiting } = store.summary;
-  return !omitted && !unapplied && !waiting.length && !recentFailures().length &&
-    listed.every(({ severity }) => severity === 'info');
+  return !omitted && !unapplied && !waiting.length && listed.every(({ severity }) => severity === 'info');
 }
 
 /** @param {import('./work.js').Request} request @returns {Item} */
@@ -124,7 +119,10 @@ export const attentionLine = ({ tone, title, text, href: to, verb = 'Look' }) =>
   h('li', { 'data-tone': tone }, h('b', title), h('span', text), to && h('a.button', { href: to }, verb));
 
 /** @param {import('./widgets.js').Folds} folds */
-export const attention = (folds) => h('ul.needs', { 'aria-label': 'Needs attention' },
-  folds.list('plans', store.summary.waiting.map(planItem), attentionLine),
-  folds.list('failures', failures(), attentionLine),
-  folds.list('work', requestsUnderWay().map(workItem), attentionLine));
+export const attention = (folds) => [
+  h('ul.needs', { 'aria-label': 'Needs attention' },
+    folds.list('plans', store.summary.waiting.map(planItem), attentionLine),
+    folds.list('listed', listedItems(), attentionLine),
+    folds.list('work', requestsUnderWay().map(workItem), attentionLine)),
+  h('div', remarks()),
+];

@@ -8,15 +8,6 @@ import { ago, linkTo, plainTable } from './widgets.js';
 
 const maxHosts = 5;
 
-/** Why the scheduler's filters reject a host. @type {Record<string, string | undefined>} */
-const causes = {
-  retry: 'an earlier attempt failed there', host: 'the guest is pinned to another',
-  availability_zone: 'in another zone', compute: 'drained, cordoned or not answering',
-  pool: 'its pool is missing', network: 'a network is missing', compatibility: 'unsuitable hardware or software',
-  ram: 'too little memory', disk: 'too little disk space', core: 'too few vCPUs',
-  io_ops: 'busy with builds and migrations', volume: 'its volumes are elsewhere', num_instances: 'too many guests',
-};
-
 /** @param {wire.RankedHost} ranked */
 const shares = ({ parts = [] }) => dotted(...parts.map(({ weigher, normalized, multiplier }) =>
   normalized * multiplier && `${weigher} ${(normalized * multiplier).toFixed(2)}`));
@@ -27,7 +18,7 @@ const shares = ({ parts = [] }) => dotted(...parts.map(({ weigher, normalized, m
  * @param {string | undefined} marked the host that stands out
  * @param {(host: string) => import('./dom.js').Child} label
  */
-function ranking({ candidates, ranked = [], rejections = [] }, when, marked, label) {
+function ranking({ candidates, ranked = [], rejections = [], note }, when, marked, label) {
   const best = ranked.filter(({ host }, n) => n < maxHosts || host === marked);
   const left = rejections.reduce((n, { hosts }) => n - hosts, candidates);
   return [
@@ -37,19 +28,17 @@ function ranking({ candidates, ranked = [], rejections = [] }, when, marked, lab
       each.weight.toFixed(2),
       h('span.soft', shares(each)),
     ])),
-    rejections.map(({ filter, hosts, example, reasons = [] }) => h('details', { key: filter },
-      h('summary', `${count(hosts, 'host')} ruled out: ${causes[filter] ?? `the filter ${filter}`}`),
+    rejections.map(({ filter, hosts, cause, example, reasons = [] }) => h('details', { key: filter },
+      h('summary', `${count(hosts, 'host')} ruled out: ${cause}`),
       reasons.slice(0, maxHosts).map(({ host, message }) => h('p', `${hostName(host)}: ${message}`)),
       h('p.soft', reasons.length ? hosts > maxHosts && `and ${number(hosts - maxHosts)} more` : example))),
+    note && !isTenant() && h('p.soft', note),
   ];
 }
 
 /** A recorded decision has hosts by the names that they had then, so they are no links. @param {wire.Placement} then */
 const decision = (then) => h('div',
-  ranking(then, `When the scheduler chose ${then.host}`, then.host,
-    (name) => [name, name === then.host && ' (chosen)']),
-  !isTenant() && then.ranked?.[0]?.host !== then.host && h('p.soft',
-    `${then.host} wasn’t chosen by its score: the instance was placed together with others, or for the reason above.`));
+  ranking(then, `When the scheduler chose ${then.host}`, then.host, (name) => [name, name === then.host && ' (chosen)']));
 
 /** @param {wire.Placement} now @param {string} [current] the address of the instance's host */
 const weighing = (now, current) =>

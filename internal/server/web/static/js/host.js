@@ -1,6 +1,6 @@
 // One host: its capacity, its instances, and what another mode would do.
 
-import { attentionLine, hostItem, workItem } from './attention.js';
+import { attentionLine, hostItem, listedItems, workItem } from './attention.js';
 import {
   bar, describeFree, describeRatio, describeUse, disk, hardwareOf, isFailing, isOffForRepair, legend, memory, obstacle,
   toneOf, vcpus,
@@ -51,6 +51,9 @@ const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
   ])),
   host.fence_devices && deviceTable(host.fence_devices));
 
+/** The kinds of the server's items for which `warnings` has more to say. */
+const noticed = ['host_silent', 'fencing', 'storage_missing'];
+
 /** @param {wire.Host} host */
 function warnings(host) {
   const { title, text } = hostItem(host);
@@ -84,6 +87,8 @@ export function hostView(name, parameters) {
     const others = modes.filter(({ mode }) => mode !== host.mode && !isTenant() && host.fencing?.stage !== 'fenced');
     const asked = others.find(({ mode }) => mode === parameters.mode);
     const work = requestsUnderWay().filter((r) => r.operations.some((o) => o.from === address || o.to === address));
+    const items = listedItems(({ kind, subject }) => subject === address && !noticed.includes(kind))
+      .map((item) => ({ ...item, href: undefined }));
     return [
       h('div.title', h('h1', name), h('span.tag', { class: toneOf(host) }, obstacle(host) || 'open for new guests'),
         h('span.push'),
@@ -95,7 +100,7 @@ export function hostView(name, parameters) {
           [' · ', h('a', { href: href(list, '', { q: exactly('host', name) }) }, `its ${list}`)]),
       ]),
       warnings(host),
-      h('ul.needs', work.map(workItem).map(attentionLine)),
+      h('ul.needs', [...items, ...work.map(workItem)].map(attentionLine)),
       asked && preview(`If ${name} ${asked.outcome}`, { address, mode: asked.mode }, href('host', name),
         modeAdvice(host, asked.mode)),
       !isTenant() && [capacity(host), graphs('Used by its guests', address, whole(host.vcpus), whole(host.memory_mib))],

@@ -27,8 +27,10 @@ const consoleHref = (instance) =>
   mayChange() && hasConsole(instance) && `${href('instance', short(instance.address))}?console`;
 
 /** @param {wire.Instance} instance */
-const noteOf = ({ note, locked, outdated, metadata }) =>
-  dotted(note, locked && 'locked', outdated && `outdated ${outdated.join(', ')}`, ...pairs(metadata));
+const noteOf = ({ note, locked, outdated, metadata, recorded_stop: stop }) =>
+  dotted(stop?.reason, // A narrow cell would cut it off at the end of the note.
+    note?.replace(`: ${JSON.stringify(stop?.reason)}`, ''),
+    locked && 'locked', outdated && `outdated ${outdated.join(', ')}`, ...pairs(metadata));
 
 /** @param {wire.Instance} instance */
 function hostCell({ address, host }) {

@@ -12,7 +12,7 @@ export function handleKey(event, view) {
   going = false;
   if (target.closest('.console-slot, dialog')) return; // a console takes all keys
   const command = event.ctrlKey || event.metaKey;
-  const plain = !command && !event.altKey && !target.closest('input, select, textarea');
+  const plain = !command && !event.altKey && !target.closest('input:not([type=checkbox]), select, textarea');
   if ((command && event.key === 'k') || (plain && event.key === '?')) {
     event.preventDefault();
     openPalette();

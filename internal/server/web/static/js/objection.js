@@ -9,7 +9,7 @@ import { redrawNow, store } from './store.js';
 import { notice, problemNotice } from './widgets.js';
 
 /**
- * The specs that may come into force next, as a request selects them. A recorded stop overrules them all.
+ * The specs that may be applied next, as a request selects them. A recorded stop overrules them all.
  * @param {wire.Ask[]} asks
  */
 const unappliedSpecs = ([ask]) => ask.record ? [] : [

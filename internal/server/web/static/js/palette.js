@@ -5,7 +5,7 @@ import { dotted, short } from './format.js';
 import { followAll } from './live.js';
 import { href } from './location.js';
 import { inFolder } from './place.js';
-import { hostFields, instanceFields, search } from './search.js';
+import { exactFirst, hostFields, instanceFields, search } from './search.js';
 import { isTenant, redrawNow, store } from './store.js';
 import { bind, nameOf } from './widgets.js';
 
@@ -44,11 +44,12 @@ export function openPalette() {
 /** @param {string} words @param {typeof store.hosts} hosts @param {typeof store.instances} instances */
 function findTargets(words, hosts, instances) {
   const views = [...sections(), ...lists().slice(1)];
+  /** @template T @param {Map<string, T>} all @param {(row: T) => import('./search.js').Fields} fieldsOf */
+  const find = (all, fieldsOf) => exactFirst(search([...all.values()], words, fieldsOf), words, fieldsOf).slice(0, most);
   return [
     ...views.filter(({ name }) => name.toLowerCase().startsWith(words.toLowerCase())),
-    ...search([...hosts.values()], words, hostFields).slice(0, most)
-      .map(({ name, zone }) => ({ name, href: href('host', name), hint: dotted('host', zone) })),
-    ...search([...instances.values()], words, instanceFields).slice(0, most).map((i) => ({
+    ...find(hosts, hostFields).map(({ name, zone }) => ({ name, href: href('host', name), hint: dotted('host', zone) })),
+    ...find(instances, instanceFields).map((i) => ({
       name: nameOf(i.address), href: href('instance', short(i.address)),
       hint: dotted(i.name !== short(i.address) && short(i.address), i.host_name, i.addresses?.[0]),
     })),

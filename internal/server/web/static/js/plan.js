@@ -3,24 +3,28 @@
 import { byCause } from './alike.js';
 import { h } from './dom.js';
 import { capitalize, count, dotted, duration, groupBy, number, position, short } from './format.js';
-import { hostName } from './store.js';
-import { compactAddress, Folds, linkTo, nameOf, notice } from './widgets.js';
+import { hostName, store } from './store.js';
+import { compactAddress, Folds, linkTo, nameOf, notice, withCode } from './widgets.js';
 
 const destructive = ['terminate', 'rebuild', 'rebuild-elsewhere', 'revert-rebuild', 'delete-volume', 'discard',
   'restore-backup'];
 const additive = ['create', 'create-volume', 'adopt', 'claim', 'upload', 'precache'];
 
 /** @param {wire.Change} change */
-function severity({ action, interrupts, weakens }) {
+function severity({ action, interrupts, weakens, facts }) {
   if (action === 'continue') return { rank: 5 };
+  if (facts?.fills) return { rank: 4 };
   if (weakens || destructive.includes(action)) return { rank: 0, tone: 'bad' };
   if (interrupts || action === 'forget') return { rank: 1, tone: 'warn' };
   return { rank: additive.includes(action) ? 4 : action.endsWith('migrate') ? 3 : 2 };
 }
 
+/** Returns the name of a change, which its progress and the history have too. @param {wire.Change} change */
+const verbOf = ({ action, verb = action, weakens }) =>
+  (weakens && action === 'update' ? 'weaken' : verb.replace('-', ' '));
+
 /** @param {wire.Plan} plan */
-const byAction = (plan) => [...groupBy(plan.changes.toSorted((a, b) => severity(a).rank - severity(b).rank),
-  (change) => change.weakens && change.action === 'update' ? 'weaken' : change.action.replace('-', ' '))];
+const byAction = (plan) => [...groupBy(plan.changes.toSorted((a, b) => severity(a).rank - severity(b).rank), verbOf)];
 
 /** @param {wire.Plan} plan */
 export const isEmpty = (plan) => !plan.changes.length && !plan.operations.length && !plan.cancel?.length;
@@ -47,21 +51,25 @@ export function consequences(plan) {
   const { interrupt, lost_disks: lost, estimate_seconds: seconds } = plan.summary;
   const weakened = plan.changes.flatMap((change) => change.weakens ?? []).length;
   const irreversible = plan.changes.filter((change) => change.irreversible).length;
+  const silent = new Set(plan.hosts.flatMap(({ address, reachable }) => (reachable ? [] : address)));
+  const stopsUnseen = plan.changes.some(({ action, address }) =>
+    action === 'stop' && silent.has(store.instances.get(address)?.host ?? ''));
   return [
     isBlocked(plan) && h('b.bad', 'Only a part can be done. '),
     interrupt > 0 && h('b.warn', `Interrupts ${count(interrupt, 'guest')}. `),
     lost > 0 && [h('b.bad', `Destroys ${count(lost, 'disk')}`), ': the content goes to the trash. '],
     weakened > 0 && h('b.bad', `Weakens ${count(weakened, 'protection')}. `),
     irreversible > 0 && h('b.warn', `${count(irreversible, 'change')} can’t be undone. `),
-    !interrupt && !lost && 'No guest is interrupted. ',
+    stopsUnseen && h('b.warn', 'A guest whose host doesn’t answer may still run, and is stopped once it does. '),
+    !interrupt && !lost && !stopsUnseen && 'No guest is interrupted. ',
     Boolean(seconds) && `About ${duration(seconds ?? 0)}.`,
   ];
 }
 
 /** @param {'warn' | 'bad'} tone @param {wire.Message} message */
-export function messageNotice(tone, { summary, detail, source }) {
+export function messageNotice(tone, { summary, detail = [], source }) {
   const where = source?.file && !summary.includes(source.file) && ` (${position(source)})`;
-  return notice(tone, [tone === 'bad' ? 'Error: ' : 'Warning: ', summary, where], detail);
+  return notice(tone, [tone === 'bad' ? 'Error: ' : 'Warning: ', withCode(summary), where], detail.map(withCode));
 }
 
 /** Shows the first of the warnings that have one cause, and the others on request. @param {wire.Message[]} group */

@@ -5,11 +5,22 @@ import { asProblem, post } from './api.js';
 import { h } from './dom.js';
 import { consequences, isRefused, planPresenter } from './plan.js';
 import { Command, Query } from './request.js';
-import { isOperator, mayChange } from './store.js';
+import { isOperator, mayChange, store } from './store.js';
 import { answer, notice, problemNotice } from './widgets.js';
 
 const newRequestId = () =>
   [...crypto.getRandomValues(new Uint8Array(8))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+
+/**
+ * Leaves out the warnings about guests that one-off events don't touch.
+ * @param {wire.Plan} plan @param {wire.Ask[]} [asks]
+ */
+function about(plan, asks) {
+  if (!asks) return plan;
+  const touched = new Set([...asks.map(({ instance }) => instance), ...plan.changes.map(({ address }) => address)]);
+  const warnings = plan.warnings.filter(({ address = '' }) => touched.has(address) || !store.instances.has(address));
+  return { ...plan, warnings };
+}
 
 export class Proposal {
   command = new Command();
@@ -25,8 +36,7 @@ export class Proposal {
     this.#request = request;
     this.#query = new Query(async () => {
       const planned = structuredClone(request);
-      /** @type {wire.Plan} */
-      const plan = await post('plan', { ...planned, text: 'normal' });
+      const plan = about(await post('plan', { ...planned, text: 'normal' }), planned.options?.asks);
       const destinations = Object.fromEntries(plan.changes.filter((c) => c.to).map((c) => [c.address, c.to]));
       const { base, digest } = plan;
       // With one id for each plan, pressing again after a lost answer does nothing twice.

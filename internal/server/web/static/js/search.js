@@ -19,7 +19,8 @@ export const instanceFields = (instance) => ({
   name: instance.name,
   booted: instance.boot_name,
   address: instance.address,
-  ip: instance.addresses?.join(' '),
+  ip: instance.addresses ?? [],
+  ips: instance.addresses?.join(' '),
   host: instance.host_name,
   zone: store.hosts.get(instance.host ?? '')?.zone,
   flavor: short(instance.flavor),
@@ -49,6 +50,18 @@ export function search(rows, text, fieldsOf) {
     const fields = fieldsOf(row);
     return tests.every((test) => test(fields));
   });
+}
+
+/**
+ * Puts first the rows of which a field is the whole text, so that 10.0.0.4 leads to that guest and not to 10.0.0.45.
+ * @template T
+ * @param {T[]} rows @param {string} text @param {(row: T) => Fields} fieldsOf
+ */
+export function exactFirst(rows, text, fieldsOf) {
+  const whole = text.trim().toLowerCase();
+  const isExact = (/** @type {T} */ row) => Object.values(fieldsOf(row)).flat().some((one) => one?.toLowerCase() === whole);
+  const exact = new Set(whole ? rows.filter(isExact) : []);
+  return [...exact, ...rows.filter((row) => !exact.has(row))];
 }
 
 /**

@@ -2,16 +2,21 @@
 
 import { h } from './dom.js';
 import { number } from './format.js';
-import { mayChange, redraw, redrawNow } from './store.js';
+import { mayChange, redraw, redrawNow, store } from './store.js';
 import { button, nameOf, notice } from './widgets.js';
 
-/** @param {() => wire.Instance[]} shown the rows that match the search; no other counts as selected */
+/** @param {() => wire.Instance[]} shown the rows that match the search; others stay selected */
 export function selection(shown) {
   /** @type {Set<string>} */
   const marked = new Set();
   /** @type {(() => import('./dom.js').Child) | undefined} */
   let question;
-  const selected = () => (marked.size ? shown().filter(({ address }) => marked.has(address)) : []);
+  const selected = () => [...marked].flatMap((address) => store.instances.get(address) ?? []);
+
+  function describe() {
+    const hidden = selected().length - shown().filter(({ address }) => marked.has(address)).length;
+    return `${number(selected().length)} selected${hidden > 0 ? `, ${number(hidden)} of them hidden by the search` : ''}`;
+  }
 
   function close() {
     question = undefined;
@@ -51,7 +56,7 @@ export function selection(shown) {
     question: () => question?.(),
     bar: () => mayChange() && !question && selected().length > 0 &&
       h('div.decide.advice', { role: 'group', 'aria-label': 'Selection' },
-        h('b', { role: 'status' }, `${number(selected().length)} selected`),
+        h('b', { role: 'status' }, describe()),
         h('div.fields', button('Start', () => ask('start')), button('Stop', () => ask('stop')),
           button('Clear', clear, { class: 'quiet' }))),
   };

@@ -6,7 +6,6 @@ import { h } from './dom.js';
 import { capitalize, command, count, groupBy, prefixOf } from './format.js';
 import { Objection } from './objection.js';
 import { stopOptions } from './oneoff.js';
-import { isEmpty } from './plan.js';
 import { needsEdit, powerActions, powerOfClients } from './power.js';
 import { Proposal } from './proposal.js';
 import { button, focus, nameOf } from './widgets.js';
@@ -17,19 +16,20 @@ import { button, focus, nameOf } from './widgets.js';
 const names = (guests) =>
   guests.slice(0, 12).map(({ address }) => nameOf(address)).join(', ') + (guests.length > 12 ? ', …' : '');
 
-/** @param {string} action @param {wire.Instance[]} guests @param {string} label @param {() => void} done */
-function byEvent(action, guests, label, done) {
-  /** @type {wire.Ask} */
-  const common = { action, instance: '', ...action === 'stop' && { record: true } };
+/**
+ * The button counts the guests that the plan changes, which a refused one isn't among.
+ * @param {wire.Ask} common @param {wire.Instance[]} guests @param {(n: number) => string} labelOf @param {() => void} done
+ */
+function byEvent(common, guests, labelOf, done) {
   const asks = guests.map(({ address }) => ({ ...common, instance: address }));
   const [proposal, objection] = [new Proposal({ options: { asks } }), new Objection(asks)];
   return () => {
     for (const ask of asks) Object.assign(ask, common, { instance: ask.instance });
-    const isPossible = proposal.plan && !isEmpty(proposal.plan);
+    const changed = new Set(proposal.plan?.changes.flatMap(({ action, address }) => (action === 'continue' ? [] : address)));
+    const n = guests.filter(({ address }) => changed.has(address)).length;
     return [
-      action === 'stop' && h('div.fields', stopOptions(common)),
-      proposal.render(), h('div', isPossible && objection.render()),
-      proposal.decision(isPossible && objection.isClear && proposal.button(label, '', done)),
+      proposal.render(), h('div', n > 0 && objection.render()),
+      proposal.decision(n > 0 && objection.isClear && proposal.button(labelOf(n), '', done)),
     ];
   };
 }
@@ -52,16 +52,18 @@ export function severalQuestion(action, guests, close, finish) {
     guest.owner ? 'clients' : `${needsEdit(action, guest) ? 'edit' : 'event'} ${prefixOf(guest.address)}`;
   const groups = groupBy(guests, wayOf);
   const idle = groups.get('none');
+  /** The options are those of all stacks. @type {wire.Ask} */
+  const common = { action, instance: '', ...action === 'stop' && { record: true } };
   /** @type {Map<string, () => Child>} */
   const open = new Map();
   for (const [way, some] of groups) {
     const stack = groups.size > 1 && prefixOf(some[0].address) && way !== 'clients' ?
       ` of ${prefixOf(some[0].address).slice(0, -1)}` : '';
-    const label = `${capitalize(action)} ${count(some.length, 'guest')}${stack}`;
+    const labelOf = (n = some.length) => `${capitalize(action)} ${count(n, 'guest')}${stack}`;
     const done = () => open.delete(way) && open.size === 0 && finish();
-    if (way === 'clients') open.set(way, powerOfClients(action, some.map(({ address }) => address), label, done));
+    if (way === 'clients') open.set(way, powerOfClients(action, some.map(({ address }) => address), labelOf(), done));
     else if (way.startsWith('edit')) open.set(way, byEdit(action, some));
-    else if (way !== 'none') open.set(way, byEvent(action, some, label, done));
+    else if (way !== 'none') open.set(way, byEvent(common, some, labelOf, done));
   }
   const title = `${capitalize(action)} the selected guests`;
   const onkeydown = (/** @type {KeyboardEvent} */ event) => {
@@ -71,5 +73,6 @@ export function severalQuestion(action, guests, close, finish) {
     h('header', h('h2', title), button('Leave them', close, { class: 'quiet' })),
     h('div.sections',
       idle && h('p.soft', `There is nothing to ${action} for ${names(idle)}.`),
+      action === 'stop' && [...open.keys()].some((way) => way.startsWith('event')) && h('div.fields', stopOptions(common)),
       [...open].map(([way, draw]) => h('div', { key: way }, draw()))));
 }

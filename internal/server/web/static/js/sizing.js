@@ -40,11 +40,11 @@ class Form {
 
   /** @param {wire.Choices} choices */
   sizeFields(choices) {
-    const number = { type: 'number', min: 0.001, step: 'any', required: true };
+    const number = { type: 'number', min: 0.001, max: 2 ** 20, step: 'any', required: true };
     return [
       this.select('Size', 'flavor', choices, 'a size of its own'),
       !this.values.flavor && [
-        this.input('vCPUs', 'vcpus', { ...number, min: 1, step: 1 }),
+        this.input('vCPUs', 'vcpus', { ...number, min: 1, step: 1, max: 4096 }),
         this.input('Memory in GiB', 'memory', number),
         this.input('Disk in GiB', 'disk', { ...number, required: false, placeholder: 'as it is' }),
       ],
@@ -60,43 +60,62 @@ class Form {
   }
 }
 
-/** @param {() => unknown} ask @param {...Child} fields */
-const fieldsOf = (ask, ...fields) => h('form.fields', { onsubmit: submit(ask) }, fields, h('button', 'Show the plan'));
-
-/** Returns the function that draws the question. @param {wire.Instance} instance @param {() => void} close */
-export function resizeQuestion({ address, flavor, vcpus, memory_mib: memory }, close) {
-  const before = { flavor: flavorName(flavor) ? undefined : '', vcpus: `${vcpus}`, memory: `${memory / 1024}`, disk: '' };
-  const [form, choices, preview] = [new Form({ ...before }), choicesFor(address), whatIf()];
-  const label = `Resize ${nameOf(address)}`;
+/**
+ * A form with its preview, which is only shown while it answers what the form and the fleet say now.
+ * @param {() => wire.WhatIfRequest} request
+ */
+function previewed(request) {
+  const preview = whatIf();
   /** @type {wire.WhatIfRequest | undefined} */
   let asked;
-  const ask = () => (asked = { address, size: form.size(before) });
+  return {
+    fields: (/** @type {Child[]} */ ...fields) =>
+      h('form.fields', { onsubmit: submit(() => (asked = request())) }, fields, h('button', 'Show the plan')),
+    /** @param {string} title @param {Child} [instead] */
+    draw(title, instead) {
+      if (!asked) return undefined;
+      if (JSON.stringify(asked) !== JSON.stringify(request())) {
+        return h('p.notice', { role: 'status' }, 'The form or the guest has changed since. Show the plan again.');
+      }
+      return instead || preview(title, asked, () => (asked = undefined));
+    },
+  };
+}
+
+/** Returns the function that draws the question. @param {wire.Instance} instance @param {() => void} close */
+export function resizeQuestion(instance, close) {
+  const { address, flavor } = instance;
+  function present() {
+    const { vcpus, memory_mib: memory } = store.instances.get(address) ?? instance;
+    return { vcpus: `${vcpus}`, memory: `${memory / 1024}`, disk: '' };
+  }
+  const [form, choices] = [new Form({ ...present(), flavor: flavorName(flavor) ? undefined : '' }), choicesFor(address)];
+  const preview = previewed(() => ({ address, size: form.size(present()) }));
+  const label = `Resize ${nameOf(address)}`;
   /** @param {wire.Choices} all */
   function fields(all) {
     form.values.flavor ??= all.choices.find((choice) => choice.address === flavor)?.address ?? '';
-    return fieldsOf(ask, form.sizeFields(all));
+    return preview.fields(form.sizeFields(all));
   }
   return () => [
     h('section.panel', { key: 'resize', 'aria-label': label, tabindex: -1, mount: focus },
       h('header', h('h2', label), button('Close', close, { class: 'quiet' })),
       answer(choices.follow(store.summary.revision), fields)),
-    asked && preview(`If ${nameOf(address)} gets this size`, asked, () => (asked = undefined)),
+    preview.draw(`If ${nameOf(address)} gets this size`),
   ];
 }
 
 /** @returns {import('./app.js').View} */
 export function newGuestView() {
   const form = new Form({ pool: '', vcpus: '2', memory: '2', disk: '20' });
-  const [choices, preview] = [choicesFor('instance.new'), whatIf()];
-  /** @type {wire.WhatIfRequest | undefined} */
-  let asked;
-  function ask() {
-    const { name, image, network, keypair, pool } = form.values;
-    const prefix = isTenant() ? `${store.session?.stack}/` : '';
-    asked = { address: `${prefix}instance.${name}`, size: form.size(), new: { image, network, keypair, pool } };
-  }
+  const address = () => `${isTenant() ? `${store.session?.stack}/` : ''}instance.${form.values.name}`;
+  const choices = choicesFor('instance.new');
+  const preview = previewed(() => {
+    const { image, network, keypair, pool } = form.values;
+    return { address: address(), size: form.size(), new: { image, network, keypair, pool } };
+  });
   /** @param {wire.Choices} all */
-  const fields = (all) => fieldsOf(ask,
+  const fields = (all) => preview.fields(
     form.input('Name', 'name', { required: true, pattern: '[a-zA-Z][\\w\\-]*', maxlength: 63, mount: focus,
       title: 'A letter, and then letters, digits, dashes and underscores' }),
     form.select('Image', 'image', all), form.sizeFields(all), form.select('Network', 'network', all, 'none'),
@@ -104,8 +123,8 @@ export function newGuestView() {
   const render = () => [
     h('div.title', h('h1', 'New VM'), h('p.meta', 'You get its block for your files. The page creates nothing.')),
     h('section.panel', { 'aria-label': 'The new VM' }, answer(choices.follow(store.summary.revision), fields)),
-    asked && (store.instances.has(asked.address) ? h('p.notice', linkTo(asked.address), ' exists.') :
-      preview(`If ${nameOf(asked.address)} is added`, asked, () => (asked = undefined))),
+    preview.draw(`If ${nameOf(address())} is added`,
+      store.instances.has(address()) && h('p.notice', linkTo(address()), ' exists.')),
   ];
   return { title: 'New VM', section: 'Fleet', render };
 }

@@ -35,7 +35,7 @@ const revisionList = (revisions, current, kind) => h('nav.revisions', { 'aria-la
 /**
  * Draws what the three views of a revision share.
  * @param {'spec' | 'history' | 'rollback'} kind
- * @param {string} name the revision's number; empty for the one in force
+ * @param {string} name the revision's number; empty for the applied one
  * @param {(revision: wire.Revision, all: wire.Revision[]) => Child} content
  */
 function revisionPage(kind, name, content) {

@@ -1,11 +1,11 @@
 // The lists of pools, volumes and images.
 
 import { h, memo } from './dom.js';
-import { dotted, short, size } from './format.js';
+import { dotted, prefixOf, short, size } from './format.js';
 import { countBy, fetchedList, instancesLink, listTable } from './list.js';
 import { href } from './location.js';
 import { exactly } from './search.js';
-import { store } from './store.js';
+import { isTenant, store } from './store.js';
 import { compactAddress, cutStart, guestLink, hrefOf, linkTo, nameOf, poolLink, progressBar } from './widgets.js';
 
 /** @import { View } from './app.js' */
@@ -146,6 +146,12 @@ function imageRows({ images }, instances) {
   return [...images, ...others].map((image) => ({ ...image, instances: counts.get(image.address) ?? 0 }));
 }
 
+/** Says why an image that guests were built from has no source here. @param {string} address */
+function describeUnlisted(address) {
+  if (/(^|[./])snapshot\./.test(address)) return 'A snapshot';
+  return isTenant() && !prefixOf(address) ? 'Shared by the fleet' : 'No longer in the spec';
+}
+
 /** @param {ImageRow} image */
 const imageSearch = (image) => exactly('image', short(image.address));
 
@@ -170,7 +176,7 @@ const images = {
     },
     {
       id: 'source', head: 'Source', weight: 8, class: 'soft', order: (i) => i.source ?? '',
-      cell: (i) => (i.source ? cutStart(i.source) : 'A snapshot, another stack’s, or no longer in the spec'),
+      cell: (i) => (i.source ? cutStart(i.source) : describeUnlisted(i.address)),
     },
     { id: 'format', head: 'Format', weight: 1, class: 'soft', cell: (i) => i.format, order: (i) => i.format ?? '' },
     { id: 'needs', head: 'Needs at least', class: 'soft wide', cell: needs, order: (i) => i.min_disk_mib ?? 0 },

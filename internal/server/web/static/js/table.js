@@ -3,7 +3,7 @@
 import { h, memo } from './dom.js';
 import { count } from './format.js';
 import { here, remember } from './location.js';
-import { search } from './search.js';
+import { exactFirst, search } from './search.js';
 import { redraw, redrawNow } from './store.js';
 import { bind, button, hrefOf, searchField } from './widgets.js';
 
@@ -131,8 +131,8 @@ export class Table {
     return () => listeners.abort();
   }
 
-  /** @param {T} row */
-  #open(row) {
+  #openBestMatch() {
+    const [row] = exactFirst(this.#matches, this.text, this.#layout.fields);
     const target = this.#layout.href ? this.#layout.href(row) : hrefOf(row.address);
     if (target) location.hash = target;
   }
@@ -144,7 +144,7 @@ export class Table {
       onkeydown: (event) => {
         if (event.key === 'Escape' && this.text) this.setText('');
         else if (event.key === 'Escape') document.querySelector('main')?.focus({ preventScroll: true });
-        else if (event.key === 'Enter' && this.#matches[0]) this.#open(this.#matches[0]);
+        else if (event.key === 'Enter' && this.#matches[0]) this.#openBestMatch();
         else if (event.key === 'ArrowDown') this.onKey('j');
         else return;
         event.preventDefault();

@@ -56,7 +56,7 @@ export function hrefOf(address = '') {
 
 /**
  * Names hosts and instances as people do, and other blocks by their address.
- * @param {string} [address] @param {string} [name] of an instance that may not be in force
+ * @param {string} [address] @param {string} [name] of an instance that may not be in the applied spec
  */
 export function nameOf(address = '', name) {
   const guest = store.instances.get(address)?.name ?? (/(^|[./])instance\./.test(address) && name);

@@ -36,16 +36,8 @@ export const runningOn = (address) => runningByInstance(recentOperations()).get(
 export const subjectOf = (o) => o.instance ?? o.volume ?? o.snapshot ?? o.image ?? o.to ?? o.from;
 
 /** Returns the name of an operation as the command line has it. @param {wire.Operation} operation */
-export function verbOf({ action, kind, name = action === 'backups' && kind ? kind : action }) {
+export function verbOf({ action, name = action }) {
   return action === 'backups' ? `${name} backups` : name.replace('-', ' '); // Work on backups has no other subject.
-}
-
-/** Returns the failures of the last hour that no later operation has followed, by request. */
-export function recentFailures() {
-  const tried = recentOperations().filter((o) => o.phase !== 'cancelled');
-  const latest = [...new Map(tried.map((o) => [subjectOf(o), o])).values()];
-  const failed = latest.filter((o) => o.phase === 'failed' && secondsSince(o.ended ?? o.approved) < 3600);
-  return [...groupBy(failed, (o) => o.request).values()];
 }
 
 /** Returns how far the copying of an operation is, if it copies anything. @param {wire.Operation} operation */

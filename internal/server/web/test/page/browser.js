@@ -11,9 +11,9 @@ import { patience } from './server.js';
 const wide = { width: 1280, height: 800 };
 const narrow = { landscape: { width: 740, height: 360 }, upright: { width: 360, height: 740 } };
 
-/** Starts a browser that is closed when test t ends, and that resolves no name but loopback's. */
-export async function launch(t) {
-  const args = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1', '--disable-gpu'];
+/** Starts a browser that is closed when test t ends, and that reaches no host but that of the URL. */
+export async function launch(t, url = 'http://127.0.0.1') {
+  const args = [`--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE ${new URL(url).hostname}`, '--disable-gpu'];
   const browser = await chromium.launch({ executablePath: process.env.HEADLESS_SHELL, args });
   t.after(() => browser.close());
   return browser;

@@ -56,6 +56,7 @@ const steps = {
 
   async 'the chosen backup is restored after its plan'() {
     await ann.press('Back up');
+    await ann.sees('Backup', '.changes h2');
     await ann.press('Back up web-a');
     await ann.sees('backup done', '.timeline');
     await server.run('backup', 'instance.web["a"]', '-auto-approve');
@@ -68,6 +69,7 @@ const steps = {
     assert.equal((await server.json('status')).trash.length, 0);
     await ann.press('Restore web-a');
     await until(async () => (await server.json('status')).trash.length === 1);
+    await ann.sees(`from the backup ${own[0].id}`, '.timeline');
   },
 
   async 'a tab that is opened on a guest follows only that one, until it needs the others'() {
@@ -129,10 +131,11 @@ const steps = {
     await until(async () => await states() === 'stopped,stopped');
     assert.equal((await server.json('status')).instances[1].recorded_stop.reason, 'night');
 
-    // A row that the search hides doesn't count, and one that runs needs no start.
+    // A row that the search hides still counts, and one that runs needs no start.
     await ann.sees('stopped 2', '.chips');
-    await ann.page.getByLabel('Select all that are listed').check();
-    await ann.page.getByLabel('Search instances').fill('web-b');
+    await ann.page.getByLabel('Select web-b').check();
+    await ann.keys('/', ...'web-a');
+    await ann.sees('1 selected, 1 of them hidden by the search');
     await ann.press('Start');
     await ann.press('Start 1 guest');
     await until(async () => await states() === 'stopped,running');
@@ -217,6 +220,7 @@ const steps = {
     await ann.sees('choose another name');
     ann.hadNoErrors(/400.*whatif/);
     await ann.page.getByLabel('Name').fill('mail');
+    await ann.sees('Show the plan again');
     await ann.press('Show the plan');
     await ann.sees('mail', '.changes');
     await ann.audit('new');
@@ -232,8 +236,15 @@ const steps = {
     await ann.press('Show the plan');
     await ann.sees('1536 MiB', '.changes');
     await ann.audit('resize');
-    assert.equal(await ann.page.locator('.stack pre.code').textContent(),
-      'ram = lookup({ "b" = "1536MiB" }, each.key, "1GiB")\n');
+    await ann.sees('Resize', '.changes h2');
+    const text = await ann.page.locator('.stack pre.code').textContent();
+    assert.equal(text, 'ram = lookup({ "b" = "1536MiB" }, each.key, null)\n');
+
+    // The text does what its plan has shown, and outdates that.
+    server.spec = server.spec.replace('  nic { network', `  ${text}  nic { network`);
+    await ann.sees('Show the plan again');
+    const [a] = (await server.json('status', 'web-a')).instances;
+    assert.deepEqual([a.flavor, a.memory_mib], ['flavor.small', 1024]);
   },
 };
 
