@@ -122,7 +122,7 @@ var actionTable = []actionRow{
 		{plain, "detach", Floor, LaneMain, GuestUntouched, DefinitionReplaced, ReadyUnchecked},
 	}},
 	{RestoreVolume, noRedefinition, !rolling, checksDisks, "", []variantRow{
-		{plain, "restore-volume", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
+		{plain, "restore", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},
 	}},
 	{MoveDisks, redefines, !rolling, checksDisks, "moving disks", []variantRow{
 		{plain, "move-disks", Floor, LaneMain, GuestUntouched, DefinitionKept, ReadyUnchecked},

@@ -4,13 +4,15 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // hasEmptyDisks reports whether the record shows that nothing was written to the disks of a guest: it was created
 // stopped and blank together with its volumes, has nothing to boot from, and nothing was done with it since.
 func hasEmptyDisks(st state.State, in *state.Instance) bool {
 	setup := in.Setup.OrNone()
-	if !in.Stopped || in.Image != "" || in.Found != nil || len(setup.Drives)+len(setup.Boot) > 0 {
+	if !in.Stopped || in.Image != "" || in.Found != nil || len(setup.Drives) > 0 ||
+		slices.Contains(setup.Boot, spec.BootNetwork) {
 		return false
 	}
 	create := findOnlyWork(st, func(op *state.Operation) bool { return op.Instance == in.Address })
@@ -23,6 +25,7 @@ func hasEmptyDisks(st state.State, in *state.Instance) bool {
 
 // isEmptyVolume reports whether a volume was made empty, and no guest can have had it since.
 func isEmptyVolume(st state.State, v *state.Volume) bool {
+	st = st.Unabridged() // An excerpt lacks the operations of the guests that it has left.
 	made := findEmptyMaking(st, v.UUID)
 	if made == nil || v.Instance != "" {
 		return false

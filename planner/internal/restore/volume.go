@@ -52,8 +52,10 @@ func VolumeOnRequest(given *input.Given, volumes *volume.Ledger, out *draft.Draf
 	j := &draft.Job{From: -1, To: -1, Op: state.Operation{
 		Action: state.RestoreVolume, From: host, To: host, Volume: v, Reason: draft.AskReason(ask), Backup: job,
 	}}
+	isEmpty := isEmptyVolume(given.State, v)
 	if create := out.FindJob(state.CreateVolume, v.Address); create != nil {
 		j.WaitFor(create)
+		isEmpty = create.Op.Kind == ""
 	}
 	if s := job.Snapshot; s != nil && slices.ContainsFunc(s.Parts, func(p state.SnapshotPart) bool {
 		return given.State.GoesBackTo(&j.Op, p)
@@ -63,7 +65,7 @@ func VolumeOnRequest(given *input.Given, volumes *volume.Ledger, out *draft.Draf
 	change := &plan.Change{
 		Address: v.Address, Name: v.Address.Short(), Action: plan.ActRestoreBackup, From: host, Reason: j.Op.Reason,
 		Details: []string{fmt.Sprintf("as of %s, from %s", phrase.Time(given.State.SourceOf(job).At), from)},
-		Facts:   plan.Facts{Fills: isEmptyVolume(given.State, v)},
+		Facts:   plan.Facts{Fills: isEmpty},
 	}
 	if !change.Facts.Fills {
 		change.Details = append(change.Details, "what is replaced goes to the trash for "+phrase.Duration(v.TrashRetention))

@@ -122,7 +122,7 @@ func (t *explainText) writePlacement(p *wire.Placement) {
 	left := p.Candidates
 	for _, r := range p.Rejections {
 		left -= r.Hosts
-		t.line("  %-32s removed %d %s", r.Filter, r.Hosts, r.Cause)
+		t.line("  %-32s removed %d", r.Filter, r.Hosts)
 		t.writeReasons(&r)
 	}
 	t.line("  %-32s %d", "left to choose from", left)
