@@ -60,8 +60,8 @@ type report struct {
 const reportFile = "report.json"
 
 // watchdog is the real time after which a trial is aborted. A busy loop in a synctest bubble stops virtual time, so no
-// timeout inside it would fire.
-const watchdog = 10 * time.Minute
+// timeout inside it would fire. A trial may need two minutes of a core, which it shares with several other tests.
+const watchdog = 25 * time.Minute
 
 const logEnv = "NOVAPLAN_TEST_LOG"
 

@@ -127,7 +127,7 @@ func (r runner) runSelected(res *result, tests, skipped []name, report *report) 
 }
 
 func (r runner) command(p part, tests []name, selection string) *exec.Cmd {
-	timeout := "-timeout=30m"
+	timeout := "-timeout=1h"
 	if r.to >= tier.All {
 		timeout = "-timeout=8h"
 	}
