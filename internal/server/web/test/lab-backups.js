@@ -20,7 +20,12 @@ async function download(name, ...flags) {
   return file;
 }
 
-const areEqual = (...files) => spawnSync('qemu-img', ['compare', ...files]).status === 0;
+/** Compares two disks by content. It fails if qemu-img can't tell. */
+function areEqual(...files) {
+  const { status, stderr } = spawnSync('qemu-img', ['compare', ...files]);
+  assert.ok(status === 0 || status === 1, `qemu-img compare failed: ${stderr}`);
+  return status === 0;
+}
 
 test('a backup from the page is restored under another leader', async (t) => {
   const browser = await launch(t, FOLLOWER);
