@@ -295,7 +295,7 @@ func (v *View) Reboot(ctx context.Context, id string, hard bool) error {
 	return v.editServer(ctx, id, func(s *Server) (state.Put, error) { // It must not be paused again.
 		p, err := v.PutOf(s)
 		if err == nil {
-			if p.Block.Instance.State == spec.Paused { // That may have happened already, and is then undone.
+			if p.Block.Instance.State == spec.Paused { // The controller may have paused the guest again already, so the task lasts until it runs.
 				p.Task, p.Was = string(TaskRebootHard), spec.Paused
 			}
 			p.Block.Instance.State = spec.Running
