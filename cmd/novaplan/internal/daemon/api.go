@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/forward"
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/metrics"
+	"github.com/novaplan/novaplan/internal/loop"
 	"github.com/novaplan/novaplan/internal/server/api"
 	"github.com/novaplan/novaplan/internal/server/cloud/uploads"
 	"github.com/novaplan/novaplan/planner"
@@ -29,6 +30,7 @@ type apiBackend struct {
 	controllers *controllerSlot
 	meter       driftcontrol.Meter // records the duration of plans
 	uploads     *uploads.Store
+	isElected   func() bool // reports whether raft has this member as its leader
 	// checkServers adds to Doctor. It may be nil.
 	checkServers func(context.Context) []planner.Check
 }
@@ -58,8 +60,20 @@ func (b *apiBackend) callOnce(ctx context.Context, call func(context.Context, *a
 	return err
 }
 
+// awaitOwnLead gives a member that has just been elected the time to open the hosts. Requests reach it before that.
+func (b *apiBackend) awaitOwnLead(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, forward.LeaderWait)
+	defer cancel()
+	for b.controllers.leading() == nil && b.isElected() {
+		if loop.Sleep(ctx, forward.LeaderPollInterval) != nil {
+			return
+		}
+	}
+}
+
 // callLeader is like callOnce, but fails unless this member leads.
 func (b *apiBackend) callLeader(ctx context.Context, call func(context.Context, *activeController) error) error {
+	b.awaitOwnLead(ctx)
 	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error {
 		if c.role != roleLeader {
 			return unavailable(errLeadershipChanged)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/daemon/forward"
+	"github.com/novaplan/novaplan/reconcile"
 )
 
 func emptyController() *activeController {
@@ -48,6 +50,34 @@ func TestReadIsRetriedOnTheNextController(t *testing.T) {
 			t.Errorf("it was made on %v, want on %p and %p", on, first, last)
 		}
 	})
+}
+
+// TestNewLeaderHoldsARequestUntilItHasItsController asks between an election and the opening of the hosts.
+func TestNewLeaderHoldsARequestUntilItHasItsController(t *testing.T) {
+	for name, c := range map[string]struct {
+		isElected, isDone bool
+		opensAfter, takes time.Duration
+	}{
+		"new leader":               {true, true, time.Second, 2 * time.Second},
+		"leader without its hosts": {true, false, time.Minute, forward.LeaderWait},
+		"follower":                 {false, false, time.Second, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := &apiBackend{controllers: newControllerSlot(), isElected: func() bool { return c.isElected }}
+				leader := emptyController()
+				leader.role, leader.Controller = roleLeader, new(reconcile.Controller)
+				b.controllers.swap(emptyController())
+				defer time.AfterFunc(c.opensAfter/2, func() { b.controllers.swap(nil) }).Stop()
+				defer time.AfterFunc(c.opensAfter, func() { b.controllers.swap(leader) }).Stop()
+				begun := time.Now()
+				err := b.callLeader(t.Context(), func(context.Context, *activeController) error { return nil })
+				if took := time.Since(begun); (err == nil) != c.isDone || took > c.takes {
+					t.Errorf("error %v after %v", err, took)
+				}
+			})
+		})
+	}
 }
 
 // TestCallsEndWithoutAController: a read fails if no controller follows, and other calls are never repeated.

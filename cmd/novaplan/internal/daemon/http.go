@@ -104,7 +104,7 @@ func tokenSyncTimeout(profile cluster.Profile) time.Duration {
 
 // awaitToken gives a follower a moment to learn of a token or session that the leader has just created.
 func (s *server) awaitToken(ctx context.Context, known func() bool) {
-	if id, _ := s.node.Leader(); id == s.conf.Name {
+	if s.isElected() {
 		return
 	}
 	late := time.NewTimer(tokenSyncTimeout(s.conf.Profile))

@@ -56,6 +56,12 @@ func (s *server) followLeadership(ctx context.Context) error {
 	}
 }
 
+// isElected reports whether raft has this member as its leader, which may not have a controller yet.
+func (s *server) isElected() bool {
+	id, _ := s.node.Leader()
+	return id == s.conf.Name
+}
+
 // countOperations feeds finished operations into the metrics until ctx ends.
 func (s *server) countOperations(ctx context.Context) {
 	for p := range s.backend.Follow(ctx) {

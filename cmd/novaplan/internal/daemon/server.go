@@ -136,7 +136,7 @@ func (s *server) open(ctx context.Context) error {
 	}
 	s.metrics = metrics.New(s.metricSources())
 	s.backend = &apiBackend{node: node, controllers: s.controllers, meter: s.metrics, uploads: s.uploads}
-	s.backend.checkServers = s.checkServers
+	s.backend.checkServers, s.backend.isElected = s.checkServers, s.isElected
 	s.http, err = s.openHTTP()
 	return err
 }
