@@ -1,14 +1,17 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/observed"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/timed"
@@ -18,13 +21,23 @@ import (
 
 // PoolUsage lists the files of the pools, and says what fills each. pool and host are names, or "" for all.
 func (c *Controller) PoolUsage(ctx context.Context, pool, host string) ([]planner.PoolUsage, error) {
-	if _, err := c.observeFor(ctx, forFollowUp, nil); err != nil {
+	pools, hosts, err := selectPools(c.rec.State().Whole(), pool, host)
+	if err != nil {
+		return nil, err
+	}
+	var about []spec.Address
+	if host != "" {
+		about = append(about, hosts[0].Address)
+	}
+	seen, err := c.observeFor(ctx, forFollowUp, nil, about...)
+	if err != nil {
 		return nil, err
 	}
 	st := c.rec.State()
-	all, err := c.findPools(st, pool, host)
-	if err != nil {
-		return nil, err
+	all := locatePools(st, seen, pools, hosts)
+	if len(all) == 0 && pool != "" && host != "" {
+		return nil, &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf("host %s doesn't have the pool %s; "+
+			"without a host, all that have it are shown", hosts[0].Name, pools[0].Name)}
 	}
 	at, ledger := map[spec.Address][]*planner.PoolUsage{}, planner.NewPoolLedger(st)
 	for i := range all {
@@ -42,23 +55,30 @@ func (c *Controller) PoolUsage(ctx context.Context, pool, host string) ([]planne
 	return all, nil
 }
 
-// findPools returns each local pool on each host that has it, and each shared pool with one such host.
-func (c *Controller) findPools(st state.State, pool, host string) (all []planner.PoolUsage, _ error) {
+// selectPools returns the pools and hosts that two words name. An empty word stands for all.
+func selectPools(s *spec.Spec, pool, host string) (pools []spec.Pool, hosts []spec.Host, _ error) {
 	isNamed := func(word, name string, a spec.Address) bool { return word == "" || word == name || word == string(a) }
-	pools := slices.DeleteFunc(slices.Clone(st.Whole().Pools), func(p spec.Pool) bool {
-		return !isNamed(pool, p.Name, p.Address) && pool != p.Path
-	})
-	hosts := slices.DeleteFunc(slices.Clone(st.Whole().Hosts), func(h spec.Host) bool {
-		return !isNamed(host, h.Name, h.Address)
-	})
-	const lacks = "the applied spec has no %s %.80q; `novaplan status -o wide` lists what it has"
+	var names []string
+	for _, p := range s.Pools {
+		if names = append(names, p.Name); isNamed(pool, p.Name, p.Address) || pool == p.Path {
+			pools = append(pools, p)
+		}
+	}
+	hosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(h spec.Host) bool { return !isNamed(host, h.Name, h.Address) })
 	switch {
 	case pool != "" && len(pools) == 0:
-		return nil, &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf(lacks, "pool", pool)}
+		return nil, nil, &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf(
+			"the applied spec has no pool %.80q; it has %s", pool, cmp.Or(strings.Join(names, ", "), "none"))}
 	case host != "" && len(hosts) == 0:
-		return nil, &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf(lacks, "host", host)}
+		return nil, nil, &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf(
+			"the applied spec has no host %.80q; `novaplan status` lists its hosts", host)}
 	}
-	seen, index := c.fleet.LastObservation(), map[string]int{}
+	return pools, hosts, nil
+}
+
+// locatePools returns each local pool on each host that has it, and each shared pool with one such host.
+func locatePools(st state.State, seen *observed.Fleet, pools []spec.Pool, hosts []spec.Host) (all []planner.PoolUsage) {
+	index := map[string]int{}
 	answers := func(a spec.Address) bool { return seen.Hosts[a] != nil && seen.Hosts[a].Reachable }
 	for _, p := range pools {
 		for _, h := range hosts {
@@ -75,7 +95,7 @@ func (c *Controller) findPools(st state.State, pool, host string) (all []planner
 			}
 		}
 	}
-	return all, nil
+	return all
 }
 
 // readPool sets the size and the free room of a pool, and returns the bytes that each of its files takes.

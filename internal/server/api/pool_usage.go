@@ -18,7 +18,7 @@ type poolUsageInput struct {
 
 func (h *Handler) registerPoolRoutes() {
 	register(h, viewers(), huma.Operation{
-		OperationID: "pool-usage", Method: http.MethodGet, Path: "/v1/pools/usage", Tags: []string{"trash"},
+		OperationID: "pool-usage", Method: http.MethodGet, Path: "/v1/pools/usage", Tags: []string{"look"},
 		Summary:     "What fills each pool: guests, volumes, snapshots, backups, replicas, trash and images",
 		Description: "The hosts list their files for each request.",
 	}, h.poolUsage)

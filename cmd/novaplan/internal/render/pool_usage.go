@@ -14,7 +14,7 @@ import (
 // PoolUsage lists what fills the pools that could be read, and then sums each up by kind.
 func PoolUsage(w io.Writer, all *wire.PoolUsages, o Options) error {
 	if len(all.Pools) == 0 {
-		_, err := fmt.Fprintln(w, "No host has a pool yet.")
+		_, err := fmt.Fprintln(w, "No host that was asked has a pool.")
 		return err
 	}
 	t, totals := o.Table(), ""
