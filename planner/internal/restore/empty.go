@@ -31,7 +31,10 @@ func isEmptyVolume(st state.State, v *state.Volume) bool {
 		return false
 	}
 	for _, op := range st.Operations.All() {
-		if op.Variant().Definition == state.DefinitionRemoved && op.Ended.After(made.Ended) { // That names no volume.
+		// These end a guest's use of its volumes without naming them.
+		releases := op.Action == state.Terminate || op.Action == state.Shelve || op.Action == state.Forget ||
+			op.Action == state.Create && op.Phase != state.Done
+		if releases && op.Ended.After(made.Ended) {
 			return false
 		}
 	}
