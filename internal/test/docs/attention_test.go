@@ -33,7 +33,7 @@ var subjectsOfKinds = map[attention.Kind]string{
 	attention.PoolFilling:      "a pool that is over 90% full",
 	attention.CopyHeld:         "a disk in the trash that may have data which exists nowhere else",
 	attention.CannotStart:      "an adopted guest that [may not start again](../moving-in/adoption.md#will-it-start-again)",
-	attention.BackupFailing:    "a backup, by hand too, or a scheduled snapshot that failed last time, or can't work",
+	attention.BackupFailing:    "any backup, or a scheduled snapshot, that failed last time or can't work",
 	attention.BackupOverdue:    "a backup that has missed its window, or is late by half its interval",
 	attention.BackupDamaged:    "a kept backup that was found damaged",
 	attention.BackupUnreadable: "a kept backup that the last verification couldn't read",
