@@ -137,6 +137,9 @@ type Operation struct {
 	// running. Both need levelDefaults.
 	WasOn    bool `json:"was_on,omitempty"`
 	WhileOff bool `json:"while_off,omitempty"`
+	// Resumes is set on a start whose guest was planned to go on from saved memory. It only names the operation, and
+	// needs levelDefaults.
+	Resumes bool `json:"resumes,omitempty"`
 
 	// Build is the resulting instance, for actions that define one, such as create, rebuild, rescue and unrescue.
 	Build *Instance `json:"build,omitempty"`

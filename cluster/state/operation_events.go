@@ -7,7 +7,38 @@ import (
 
 // These texts go into the history, which is a part of the record. So a new wording needs a level.
 
+// describeOperation begins with the operation's name, and goes on with where it works or on what.
 func (t *transition) describeOperation(op *Operation) string {
+	name := op.Name()
+	switch {
+	case t.Level < levelDefaults:
+		return t.describeEarlierOperation(op)
+	case op.Action == Migrate, op.Action == MoveSnapshot:
+		return fmt.Sprintf("%s %s -> %s", name, op.From, op.To)
+	case op.IsScheduledCopy() && !op.IsBackup():
+		return "scheduled " + name
+	case op.IsBackup(), op.Kind == Restore:
+		return name
+	case op.Action == TendBackups:
+		return name + " backups"
+	case op.Action == CacheImage:
+		return name + " " + op.Image.Short()
+	case op.Kind == Rebuilt && len(op.Swaps) > 0: // It may undo a restore or a failover.
+		return name + " to earlier disks"
+	case op.Kind == Rebuilt:
+		return name + " of a rebuild"
+	case op.Action == Resize:
+		return name + " to " + op.Flavor.Short()
+	case op.Volume != nil && op.Instance != "":
+		return name + " " + string(op.Volume.Address)
+	case op.To != "" && op.Instance != "" || op.Kind.Returns():
+		return name + " on " + string(op.To)
+	}
+	return name
+}
+
+// describeEarlierOperation has the words of the levels below levelDefaults, which all members must write alike.
+func (t *transition) describeEarlierOperation(op *Operation) string {
 	switch {
 	case op.Reverts:
 		return fmt.Sprintf("revert %s -> %s", op.From, op.To)
@@ -27,8 +58,6 @@ func (t *transition) describeOperation(op *Operation) string {
 		return "backup"
 	case op.Kind == Restore:
 		return "restore"
-	case op.Action == TendBackups && t.Level >= levelDefaults:
-		return op.Variant().Name + " backups"
 	case op.Action == TendBackups:
 		return string(op.Kind) + " of backups"
 	case op.Action == MoveSnapshot:
@@ -49,8 +78,6 @@ func (t *transition) describeOperation(op *Operation) string {
 		return fmt.Sprintf("%s %s", op.Action, op.Volume.Address)
 	case op.To != "" && op.Instance != "":
 		return fmt.Sprintf("%s on %s", op.Action, op.To)
-	case t.Level >= levelDefaults:
-		return op.Variant().Name
 	}
 	return string(op.Action)
 }

@@ -9,7 +9,7 @@ type Variant struct {
 	Kind        Kind
 	OntoReplica bool
 
-	Name       string // what users call it
+	Name       string // what users call it, unless Operation.Name knows better
 	Lane       Lane
 	Guest      GuestEffect
 	Definition DefinitionEffect
@@ -102,3 +102,24 @@ func (o *Operation) Variant() Variant {
 	}
 	return unknown
 }
+
+// ReasonMoved is the code of the reason of a Redefine that gives a guest the address of a moved block.
+const ReasonMoved = "moved"
+
+// Name returns what plans, progress and the history call the operation.
+func (o *Operation) Name() string {
+	switch {
+	case o.Reverts:
+		return string(Revert)
+	case o.Resumes:
+		return string(Resume)
+	case o.Action == PlaceReplica && o.To == "":
+		return "drop-replica"
+	case o.Action == Redefine && o.Reason.Code == ReasonMoved:
+		return "rename"
+	}
+	return o.Variant().Name
+}
+
+// RecordsResumes reports whether an operation can have Resumes.
+func (st State) RecordsResumes() bool { return !st.isBelow(levelDefaults) }

@@ -19,7 +19,7 @@ func TestPage(t *testing.T) {
 			browsertest.Run(t, "page/"+name+".js")
 		})
 	}
-	for _, name := range []string{"tasks", "folder", "scale"} {
+	for _, name := range []string{"tasks", "counts", "folder", "scale"} {
 		t.Run(name, func(t *testing.T) {
 			tier.Of(t, tier.All)
 			browsertest.Run(t, "page/"+name+".js")

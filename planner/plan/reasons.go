@@ -1,6 +1,10 @@
 package plan
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
 
 // Reason codes state why a change is made. A code is for programs and never changes its meaning; the message that comes
 // with it is for people.
@@ -13,7 +17,7 @@ const (
 	ReasonAdopted        = "adopted"          // its block names a guest that is there already
 	ReasonForgotten      = "forgotten"        // removed { destroy = false }
 	ReasonDestroy        = "destroy"          // destroy was asked for
-	ReasonMoved          = "moved"            // a moved block gives it a new address
+	ReasonMoved          = state.ReasonMoved  // a moved block gives it a new address
 	ReasonResize         = "resize"           // its flavor gives it another size
 	ReasonStateChanged   = "state-changed"    // the spec wants another state
 	ReasonHostDrain      = "host-drain"       // its host is draining

@@ -25,7 +25,7 @@ var proofs = map[string][]string{
 	"drain":        {"active -> drain", "instance.web[0]: live migrate kvm1 -> kvm2 done", "drain -> active"},
 	"evacuate": {"kvm1 doesn't answer", "instance.web: evacuate kvm1 -> kvm2 done",
 		"instance.cache: rebuild kvm1 -> kvm2 done", "fenced -> active"},
-	"history":        {"soft reboot done", "live-migrate host.kvm1 -> host.kvm2 done"},
+	"history":        {"soft reboot done", "live migrate host.kvm1 -> host.kvm2 done"},
 	"lock":           {"reboot is refused", "a resize is refused", "resize on kvm1 done"},
 	"migrate":        {"migrate kvm1 -> kvm2 done", "migrate kvm2 -> kvm3 done", "pinned to kvm1"},
 	"migrate-cold":   {"cold migrate kvm1 -> kvm2 done"},

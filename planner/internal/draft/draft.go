@@ -76,6 +76,7 @@ func (d *Draft) Act(inst *fleet.Instance, action state.Action, shown plan.Change
 // Perform is Act for an operation that lacks only its instance and host.
 func (d *Draft) Perform(inst *fleet.Instance, op state.Operation, shown plan.ChangeAction) *Job {
 	op.Instance, op.From = inst.Address(), inst.Have.Host
+	op.Resumes = op.Action == state.StartUp && shown == plan.ActResume && d.given.State.RecordsResumes()
 	ch := &plan.Change{Address: op.Instance, Name: op.Instance.Short(), Action: shown, From: op.From, Reason: op.Reason}
 	j := &Job{Op: op, From: -1, To: -1, Occupant: d.given.Occupant(inst.Have)}
 	if op.Action.Interrupts() {

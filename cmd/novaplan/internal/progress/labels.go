@@ -9,20 +9,16 @@ import (
 	"github.com/novaplan/novaplan/internal/alike"
 )
 
-// Labels describes operations with the host names and wording of their plan. The zero value uses addresses.
+// Labels describes operations with the host names of their plan. The zero value uses addresses.
 type Labels struct {
-	hosts   map[string]string  // names by address
-	changes map[[2]string]bool // the plan's changes: address and action
+	hosts map[string]string // names by address
 }
 
 // NewLabels returns the labels for the operations of a plan.
 func NewLabels(p *wire.Plan) Labels {
-	w := Labels{hosts: make(map[string]string, len(p.Hosts)), changes: make(map[[2]string]bool, len(p.Changes))}
+	w := Labels{hosts: make(map[string]string, len(p.Hosts))}
 	for _, h := range p.Hosts {
 		w.hosts[h.Address] = h.Name
-	}
-	for i := range p.Changes {
-		w.changes[[2]string{p.Changes[i].Address, p.Changes[i].Action}] = true
 	}
 	return w
 }
@@ -56,12 +52,6 @@ func (l Labels) Subject(o *wire.Operation) string {
 // action describes an operation, such as "create on kvm1" or "live migrate kvm1 -> kvm2".
 func (l Labels) action(o *wire.Operation) string {
 	text := render.OperationName(o)
-	switch {
-	case o.Action == "redefine" && l.changes[[2]string{o.Instance, "rename"}]:
-		text = "rename"
-	case o.Action == "start" && l.changes[[2]string{o.Instance, "resume"}]: // The guest starts from saved memory.
-		text = "resume"
-	}
 	switch {
 	case o.Image != "":
 		return text + " " + o.Image

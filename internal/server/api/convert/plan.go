@@ -81,7 +81,7 @@ func fromChanges(p *plan.Plan) []wire.Change {
 	names := make(map[string]string, len(p.Operations))
 	for i := range p.Operations {
 		if op := &p.Operations[i]; op.Action != state.CheckReady {
-			names[op.ID] = nameOf(op)
+			names[op.ID] = op.Name()
 		}
 	}
 	return Each(p.Changes, func(c *plan.Change) wire.Change {
@@ -91,7 +91,7 @@ func fromChanges(p *plan.Plan) []wire.Change {
 		switch own = slices.Compact(own); {
 		case c.Action == plan.ActDiscard:
 			w.Verb = "delete"
-		case c.Action == plan.ActContinue, c.Action == plan.ActUpload, c.Action == plan.ActMove, c.Action == plan.ActResume:
+		case c.Action == plan.ActContinue, c.Action == plan.ActUpload:
 		case len(own) == 1:
 			w.Verb = own[0]
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,7 +15,7 @@ func FromOperation(o *state.Operation) wire.Operation {
 	w := wire.Operation{
 		ID: o.ID, Action: string(o.Action), Instance: string(o.Instance), From: string(o.From), To: string(o.To),
 		Kind: string(o.Kind), Image: string(o.Image), After: o.After, Phase: string(o.Phase),
-		Name:   nameOf(o),
+		Name:   o.Name(),
 		Error:  spec.WithoutLogins(o.Error),
 		Forced: slices.Contains(o.Steps, state.StepForced), ByHand: o.WasCancelledByHand(),
 
@@ -29,17 +28,6 @@ func FromOperation(o *state.Operation) wire.Operation {
 		w.Snapshot = string(o.Subject())
 	}
 	return w
-}
-
-// nameOf returns what people call an operation.
-func nameOf(o *state.Operation) string {
-	switch {
-	case o.Reverts:
-		return string(o.Intent())
-	case o.Action == state.PlaceReplica && o.To == "":
-		return string(plan.ActDropReplica)
-	}
-	return o.Variant().Name
 }
 
 // FromOperationDetail converts an operation with its origin, steps and times.

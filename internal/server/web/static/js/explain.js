@@ -29,7 +29,7 @@ function ranking({ candidates, ranked = [], rejections = [], note }, when, marke
       h('span.soft', shares(each)),
     ])),
     rejections.map(({ filter, hosts, cause, example, reasons = [] }) => h('details', { key: filter },
-      h('summary', `${count(hosts, 'host')} ruled out: ${cause}`),
+      h('summary', `${count(hosts, 'host')} ${cause}`),
       reasons.slice(0, maxHosts).map(({ host, message }) => h('p', `${hostName(host)}: ${message}`)),
       h('p.soft', reasons.length ? hosts > maxHosts && `and ${number(hosts - maxHosts)} more` : example))),
     note && !isTenant() && h('p.soft', note),

@@ -100,7 +100,7 @@ step('a host shows what is promised and reserved, and its guests', async () => {
 step('an instance shows its facts, its placement and its history', async () => {
   const { addresses: [ip], host_name: host, uuid } = await statusOf('web[0]');
   await ann.visit('#/instance/web[0]');
-  for (const text of [ip, uuid, '/srv/vms', `Why it is on ${host}`, '5 hosts ruled out: in another zone', /^Connect$/]) {
+  for (const text of [ip, uuid, '/srv/vms', `Why it is on ${host}`, '5 hosts in another zone', /^Connect$/]) {
     await ann.sees(text);
   }
   await ann.sees(`create on ${host}`, '.timeline');
