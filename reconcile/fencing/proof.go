@@ -38,7 +38,7 @@ func (t *turn) fence(ctx context.Context, a attempt) error {
 		if mutant.TrustOneSupply {
 			level = level[:1]
 		}
-		intent := strings.Join(append([]string{a.why}, failures...), "; ") + "; trying " + namesOf(level)
+		intent := strings.Join(append([]string{a.why}, failures...), "; ") + trying(level)
 		until := time.Now().Add(switchingTime(level))
 		if err := t.enter(ctx, state.HostFencing, intent); err != nil {
 			return err
@@ -52,6 +52,9 @@ func (t *turn) fence(ctx context.Context, a attempt) error {
 	why := strings.Join(failures, "; ") + "; " + t.wayOut()
 	return cmp.Or(t.wait(ctx, why), refuse("%s is not fenced: %s", t.host.Name, why))
 }
+
+// trying ends the evidence of a step at which the devices of a level are used.
+func trying(level []state.FenceDevice) string { return "; trying " + namesOf(level) }
 
 // isInForce reports whether the host still has exactly this level. An attempt can take minutes, in which an operator
 // may remove a wrong outlet or add a forgotten one.
@@ -131,12 +134,13 @@ func (t *turn) readmit(ctx context.Context) error {
 		return t.wait(ctx, err.Error())
 	}
 	late, devices := hypervisor.SwitchTimeout, t.state().FenceDevices(t.host)
-	hasOnlyLease := len(devices) == 1 && devices[0].IsLease()
 	for _, level := range state.FenceLevels(devices) {
 		late = max(late, switchingTime(level))
 	}
 	for _, step := range t.now.Steps {
-		mayHaveAgent := step.Stage == state.HostFencing && step.Evidence != withoutDevice && !hasOnlyLease
+		// The step says what was tried, because the host may have lost its fence block since.
+		triedLease := len(devices) == 1 && devices[0].IsLease() && strings.HasSuffix(step.Evidence, trying(devices))
+		mayHaveAgent := step.Stage == state.HostFencing && step.Evidence != withoutDevice && !triedLease
 		// The absolute value, or a clock that was ahead then would keep the host waiting.
 		if mayHaveAgent && time.Since(step.At).Abs() < late {
 			return t.wait(ctx, "it is ready, and waits out the fence agents' time limit of a minute each")
