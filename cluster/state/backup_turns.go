@@ -2,8 +2,10 @@ package state
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -148,8 +150,11 @@ func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 // FailedBackups returns the last failed backup of each guest or volume that hasn't been backed up since, whoever has
 // asked for it. The record keeps those operations.
 func (st State) FailedBackups() map[spec.Address]*Operation {
-	failed := map[spec.Address]*Operation{}
+	failed, succeeded := map[spec.Address]*Operation{}, map[spec.Address]time.Time{}
 	for _, op := range st.Operations.All() {
+		if op.Phase == Done && op.IsBackup() && op.Ended.After(succeeded[op.BackedUp()]) {
+			succeeded[op.BackedUp()] = op.Ended // Its backup may have been deleted since.
+		}
 		if op.Phase != Failed || !op.IsBackup() {
 			continue
 		}
@@ -162,5 +167,6 @@ func (st State) FailedBackups() map[spec.Address]*Operation {
 			failed[a] = op
 		}
 	}
+	maps.DeleteFunc(failed, func(a spec.Address, op *Operation) bool { return succeeded[a].After(op.Ended) })
 	return failed
 }

@@ -15,5 +15,9 @@ func StateReason(p spec.Power) state.Reason {
 
 // AskReason returns the reason of a change that a one-off command requests.
 func AskReason(ask *plan.Ask) state.Reason {
-	return state.Reason{Code: plan.ReasonRequested, Message: string(ask.Action) + " was asked for"}
+	name := string(ask.Action)
+	if ask.Action == plan.AskDiscard || ask.Action == plan.AskDiscardBackup {
+		name = "delete"
+	}
+	return state.Reason{Code: plan.ReasonRequested, Message: name + " was asked for"}
 }

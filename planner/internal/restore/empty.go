@@ -31,10 +31,8 @@ func isEmptyVolume(st state.State, v *state.Volume) bool {
 		return false
 	}
 	for _, op := range st.Operations.All() {
-		// These end a guest's use of its volumes without naming them.
-		releases := op.Action == state.Terminate || op.Action == state.Shelve || op.Action == state.Forget ||
-			op.Action == state.Create && op.Phase != state.Done
-		if releases && op.Ended.After(made.Ended) {
+		// A create can bring the volume along without naming it, and the guest can leave the record without an operation.
+		if op.Instance != "" && !writesNoDisk(op) && (!op.Phase.Final() || !op.Ended.Before(made.Ended)) {
 			return false
 		}
 	}
@@ -51,11 +49,11 @@ func findEmptyMaking(st state.State, uuid string) *state.Operation {
 }
 
 // findOnlyWork returns the operation that matches, if it is the only one, is of the plain kind, and has succeeded.
-// Copies and replicas write to no disk, and don't count.
+// Those that write to no disk don't count.
 func findOnlyWork(st state.State, matches func(*state.Operation) bool) (only *state.Operation) {
 	for _, op := range st.Operations.All() {
 		switch {
-		case !matches(op), op.Action == state.PlaceReplica, op.Action == state.SnapshotOrBackup:
+		case !matches(op), writesNoDisk(op):
 		case only != nil, op.Kind != "", op.Phase != state.Done:
 			return nil
 		default:
@@ -63,4 +61,8 @@ func findOnlyWork(st state.State, matches func(*state.Operation) bool) (only *st
 		}
 	}
 	return only
+}
+
+func writesNoDisk(op *state.Operation) bool {
+	return op.Action == state.PlaceReplica || op.Action == state.SnapshotOrBackup
 }
