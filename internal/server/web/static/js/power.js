@@ -36,14 +36,21 @@ export const needsEdit = (action, { wanted, recorded_stop: recorded }) =>
   action === 'start' && !recorded && wanted !== 'running';
 
 /**
- * Returns the function that draws the question for guests of API clients. A repeated press skips those that are done.
- * @param {string} action @param {string[]} addresses @param {string} label @param {() => void} done
+ * Returns the function that draws the question for guests of API clients. A refusal holds no other guest up, and a repeated
+ * press skips those that are done.
+ * @param {string} action @param {string[]} addresses @param {(n: number) => string} labelOf @param {() => void} done
  * @param {import('./dom.js').Child} [leave] the button that closes the question
  */
-export function powerOfClients(action, addresses, label, done, leave) {
+export function powerOfClients(action, addresses, labelOf, done, leave) {
   const [state, sending, left] = [goals[action], new Command(), [...addresses]];
   const send = () => sending.run(async () => {
-    for (; left.length; left.shift()) await post('instance/power', { address: left[0], state });
+    /** @type {unknown[]} */
+    const refusals = [];
+    for (const address of [...left]) {
+      await post('instance/power', { address, state })
+        .then(() => left.splice(left.indexOf(address), 1), (error) => refusals.push(error));
+    }
+    if (refusals.length) throw refusals[0];
     done();
   });
   return () => [
@@ -53,7 +60,7 @@ export function powerOfClients(action, addresses, label, done, leave) {
       h('p', action === 'stop' ?
         [h('b.warn', `Interrupts ${count(left.length, 'guest')}. `), 'The power is cut unless a guest shuts down.'] :
         'No guest is interrupted.'),
-      h('div.fields', leave, mayChange() && button(label, send, { class: 'go', disabled: sending.busy }))),
+      h('div.fields', leave, mayChange() && button(labelOf(left.length), send, { class: 'go', disabled: sending.busy }))),
   ];
 }
 
@@ -66,6 +73,6 @@ export function powerQuestion(action, instance, close) {
   const label = `${capitalize(action)} ${nameOf(address)}`;
   if (!goals[action]) return undefined;
   if (!owner) return needsEdit(action, instance) ? editQuestion(action, address, close) : undefined;
-  const draw = powerOfClients(action, [address], label, close, button('Leave it', close));
+  const draw = powerOfClients(action, [address], () => label, close, button('Leave it', close));
   return () => h('section.panel', { key: action, 'aria-label': label, tabindex: -1, mount: focus }, draw());
 }

@@ -49,9 +49,11 @@ function byEdit(action, guests) {
  */
 export function severalQuestion(action, guests, close, finish) {
   const wayOf = (/** @type {wire.Instance} */ guest) => !guest.host || !powerActions(guest).includes(action) ? 'none' :
-    guest.owner ? 'clients' : `${needsEdit(action, guest) ? 'edit' : 'event'} ${prefixOf(guest.address)}`;
+    guest.owner ? (guest.locked ? 'locked' : 'clients') :
+      `${needsEdit(action, guest) ? 'edit' : 'event'} ${prefixOf(guest.address)}`;
   const groups = groupBy(guests, wayOf);
-  const idle = groups.get('none');
+  const [idle, locked] = [groups.get('none'), groups.get('locked')];
+  groups.delete('locked');
   /** The options are those of all stacks. @type {wire.Ask} */
   const common = { action, instance: '', ...action === 'stop' && { record: true } };
   /** @type {Map<string, () => Child>} */
@@ -59,9 +61,9 @@ export function severalQuestion(action, guests, close, finish) {
   for (const [way, some] of groups) {
     const stack = groups.size > 1 && prefixOf(some[0].address) && way !== 'clients' ?
       ` of ${prefixOf(some[0].address).slice(0, -1)}` : '';
-    const labelOf = (n = some.length) => `${capitalize(action)} ${count(n, 'guest')}${stack}`;
+    const labelOf = (/** @type {number} */ n) => `${capitalize(action)} ${count(n, 'guest')}${stack}`;
     const done = () => open.delete(way) && open.size === 0 && finish();
-    if (way === 'clients') open.set(way, powerOfClients(action, some.map(({ address }) => address), labelOf(), done));
+    if (way === 'clients') open.set(way, powerOfClients(action, some.map(({ address }) => address), labelOf, done));
     else if (way.startsWith('edit')) open.set(way, byEdit(action, some));
     else if (way !== 'none') open.set(way, byEvent(common, some, labelOf, done));
   }
@@ -73,6 +75,7 @@ export function severalQuestion(action, guests, close, finish) {
     h('header', h('h2', title), button('Leave them', close, { class: 'quiet' })),
     h('div.sections',
       idle && h('p.soft', `There is nothing to ${action} for ${names(idle)}.`),
+      locked && h('p.warn', `Locked, and left out: ${names(locked)}.`),
       action === 'stop' && [...open.keys()].some((way) => way.startsWith('event')) && h('div.fields', stopOptions(common)),
       [...open].map(([way, draw]) => h('div', { key: way }, draw()))));
 }

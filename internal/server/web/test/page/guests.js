@@ -37,7 +37,7 @@ async function call({ secret }, path, body) {
   const response = await fetch(server.url + path, { headers, method: body && 'POST', body: JSON.stringify(body) });
   const text = await response.text();
   assert.ok(response.ok, text);
-  return path === 'metrics' ? text : JSON.parse(text);
+  return path === 'metrics' || !text ? text : JSON.parse(text);
 }
 
 const steps = {
@@ -203,10 +203,15 @@ const steps = {
       await user.press(new RegExp(`^${action} shop`));
       await is(status);
     }
+    const { server: { id } } = await call(bob, 'compute/v2.1/servers', { server: { name: 'safe', flavorRef, imageRef } });
+    await until(async () => (await call(bob, `compute/v2.1/servers/${id}`)).server.status === 'ACTIVE');
+    await call(bob, `compute/v2.1/servers/${id}/action`, { lock: null });
     await user.visit('#/');
-    await user.sees('running', '.c-state');
-    await user.page.getByLabel(/^Select shop.till/).check();
+    await user.sees('locked', '.c-note');
+    await user.sees('running 2', '.chips');
+    await user.page.getByLabel('Select all that are listed').check();
     await user.press('Stop');
+    await user.sees(/left out: shop.safe/);
     await user.press('Stop 1 guest');
     await is('SHUTOFF');
     user.hadNoErrors();
