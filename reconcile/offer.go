@@ -314,13 +314,24 @@ func summarizePlan(p *plan.Plan) string {
 			ended++
 		}
 	}
+	isResize, resizes := map[string]bool{}, 0
+	for i := range p.Operations {
+		isResize[p.Operations[i].ID] = p.Operations[i].Action == state.Resize
+	}
+	for i := range p.Changes {
+		ch := &p.Changes[i]
+		if ch.Action == plan.ActRestart && slices.ContainsFunc(ch.Operations, func(id string) bool { return isResize[id] }) {
+			resizes++
+		}
+	}
 	for _, part := range []struct {
 		n     int
 		label string
 	}{
 		{s.Create, "to create"}, {s.Terminate, "to terminate"}, {s.Live + s.Cold, "to migrate"},
 		{s.Evacuate, "to evacuate"},
-		{s.Change, "to change"}, {s.Restart, "to restart"}, {s.Interrupt, "interrupted"},
+		{s.Change, "to change"}, {resizes, "to resize"}, {s.Restart - resizes, "to restart"},
+		{s.Interrupt, "interrupted"},
 		{ended, "to terminate once idle"}, {len(deferred) - ended, "to change once idle"},
 	} {
 		if part.n > 0 {

@@ -303,7 +303,8 @@ func (s *observedPool) inventory(before *state.PoolInventory) state.PoolInventor
 	mine = min(mine, taken)
 	return state.PoolInventory{
 		Path: s.pool.Path, CapacityMiB: s.info.Capacity >> 20, AvailableMiB: s.info.Available >> 20,
-		WrittenMiB: mine >> 20, OtherMiB: (taken - mine + 1<<20 - 1) >> 20,
+		WrittenMiB: max(mine>>20, min(mine, 1)), // A little must not pass for nothing.
+		OtherMiB:   (taken - mine + 1<<20 - 1) >> 20,
 	}
 }
 

@@ -110,10 +110,15 @@ func EstimateSize(s, shared *spec.Spec, address spec.Address, size Size) (*Outco
 		out.Notef("The block is in a module, so the edit reaches all its %d instances. To resize only one, pass the size "+
 			"through a variable of the module.", reached)
 	} else if !inModule && address != address.Block() {
-		if err := keepOthers(lines, elementsOf(s, address.Block()), address, sizeOf); err != nil {
+		all := elementsOf(s, address.Block())
+		if err := keepOthers(lines, all, address, sizeOf); err != nil {
 			return nil, err
 		}
 		out.Notef("%s makes several instances. The edit keeps the others at the sizes that they have now.", where)
+		if slices.ContainsFunc(all, func(in *spec.Instance) bool { return in.Address != address && in.Flavor.IsDerived() }) {
+			out.Notef("Some of them have a size of their own, so the edit writes their figures out. Where a figure should go " +
+				"on following a flavor, write null in its place.")
+		}
 	}
 	replaced := "any such arguments that it has"
 	if size.Flavor != "" {

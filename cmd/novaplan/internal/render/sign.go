@@ -91,7 +91,7 @@ func signOf(c *wire.Change) sign {
 	if !ok {
 		s = sign{"~", c.Action, rankChange}
 	}
-	if c.Action == "restore-backup" || c.Action == "restart" && strings.HasSuffix(c.Verb, "resize") {
+	if c.Action == "restore-backup" || isResize(c) {
 		s.word = cmp.Or(c.Verb, s.word)
 	}
 	if c.KnownFacts().Fills {
@@ -128,6 +128,11 @@ func OperationName(o *wire.Operation) string {
 		return (&state.Operation{Action: state.Action(o.Action), Kind: state.Kind(o.Kind)}).Variant().Name
 	}
 	return o.Name
+}
+
+// isResize reports whether a change restarts its guest with another size.
+func isResize(c *wire.Change) bool {
+	return c.Action == "restart" && strings.HasSuffix(c.Verb, "resize")
 }
 
 // isScheduledSnapshot reports whether a change is due under a backup block that has no pool or folder.

@@ -41,7 +41,10 @@ func (t *planText) writeTotals() {
 	count(t.countAction("create-volume"), Count(t.countAction("create-volume"), "volume")+" to create", "")
 	count(t.countAction("adopt"), fmt.Sprintf("%d to adopt", t.countAction("adopt")), "")
 	count(s.Migrations(), fmt.Sprintf("%d to migrate%s", s.Migrations(), t.migrationKinds()), "0 to migrate")
-	count(s.Restart, fmt.Sprintf("%d to restart in place", s.Restart), "")
+	resizes, reboots := t.countResizes(), t.countAction("reboot")
+	count(resizes, fmt.Sprintf("%d to resize", resizes), "")
+	count(reboots, fmt.Sprintf("%d to reboot", reboots), "")
+	count(s.Restart-resizes-reboots, fmt.Sprintf("%d to restart in place", s.Restart-resizes-reboots), "")
 	count(t.countContinued(), fmt.Sprintf("%d to continue", t.countContinued()), "")
 	count(t.countRenames(), fmt.Sprintf("%d to rename", t.countRenames()), "")
 	scheduled := t.countScheduledSnapshots()
@@ -154,6 +157,17 @@ func (t *planText) countScheduledSnapshots() (n int) {
 
 // countBackups counts the instances whose backups or scheduled snapshots are due.
 func (t *planText) countBackups() int { return t.countAction("backup") }
+
+// countResizes counts the restarts that are called resizes.
+func (t *planText) countResizes() int {
+	n := 0
+	for i := range t.p.Changes {
+		if isResize(&t.p.Changes[i]) {
+			n++
+		}
+	}
+	return n
+}
 
 func (t *planText) countAction(action string) int {
 	n := 0
