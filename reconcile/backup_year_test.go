@@ -41,10 +41,8 @@ type monthCost struct {
 
 // TestYearOfNights has drains, crashed guests and restarts of the controller in each month. Once retention is full, a
 // month must cost what the one before it did.
-//
-//tier:race all
 func TestYearOfNights(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	synctest.Test(t, func(t *testing.T) {
 		y := newYear(t)
 		defer y.kill()

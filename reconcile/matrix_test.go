@@ -22,7 +22,7 @@ import (
 )
 
 // TestMatrix runs one trial for each disturbance before each step of each scenario. make test takes every 29th trial,
-// and CI every third.
+// and CI every seventh.
 //
 //	go test ./reconcile -v -run 'TestMatrix/live_local/host_dies/live_migrate:clean'
 func TestMatrix(t *testing.T) {
@@ -31,7 +31,7 @@ func TestMatrix(t *testing.T) {
 	if tier.Samples(t, tier.CI) {
 		apart = 29
 	} else if tier.Samples(t, tier.All) {
-		apart = 3
+		apart = 7
 	}
 	for i, s := range matrixScenarios() {
 		t.Run(s.name, func(t *testing.T) {

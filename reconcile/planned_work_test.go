@@ -132,6 +132,7 @@ func (f *servedFleet) drainFirst() {
 	}
 }
 
+//tier:race all
 func TestARepairIsOnlyInformation(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for name, c := range map[string]struct {
@@ -310,6 +311,7 @@ func rollQuietly(f *servedFleet) {
 	f.staysQuiet(time.Minute)
 }
 
+//tier:race all
 func TestHealthyOperationsAreOnlyInformation(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for name, prepare := range map[string]func(*fleet){"shared": func(*fleet) {}, "replicated": withReplicas(0)} {

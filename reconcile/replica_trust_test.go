@@ -55,7 +55,9 @@ func TestBusyGuestIsComparedInTurnWithoutFalseAlarms(t *testing.T) {
 	})
 }
 
+//tier:race all
 func TestComparisonFindsDecayInEachPartOfAReplica(t *testing.T) {
+	tier.Of(t, tier.CI)
 	for _, value := range []uint32{800, 803, 807} { // Their blocks are the first, one in the middle, and the last.
 		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 			t.Run(fmt.Sprint(value, " ", power), func(t *testing.T) {

@@ -379,6 +379,8 @@ func TestChainsEndAtTheirLimit(t *testing.T) {
 }
 
 // Whatever is done in whatever order, each snapshot keeps its data, and deleting them all leaves one file for each disk.
+//
+//tier:race all
 func TestRandomChains(t *testing.T) {
 	tier.Of(t, tier.CI)
 	for seed := range uint64(24) {

@@ -116,10 +116,8 @@ func setUpNamedFleet(t *testing.T) (domain string) {
 }
 
 // A word has the effect of its guest's address in every command, or is refused by every command.
-//
-//tier:race all
 func TestCommandsResolveWordsAlike(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	home, fleet, saved := t.TempDir(), t.TempDir(), t.TempDir()
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "XDG_CONFIG_HOME"} {
 		t.Setenv(name, home)

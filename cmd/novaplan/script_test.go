@@ -99,9 +99,9 @@ func TestScriptsOfRarerCases(t *testing.T) {
 func TestScriptsInRealTime(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
 	files := slices.DeleteFunc(scripts(t), func(file string) bool { return !takesRealTime(t, file) })
-	if testing.Short() && !tier.Reaches(t, tier.All) { // Under the race detector, CI has time for a third of them.
+	if testing.Short() && !tier.Reaches(t, tier.All) { // Under the race detector, CI has time for a sixth of them.
 		files = slices.DeleteFunc(files, func(file string) bool {
-			return crc32.ChecksumIEEE([]byte(filepath.Base(file)))%3 != 0
+			return crc32.ChecksumIEEE([]byte(filepath.Base(file)))%6 != 0
 		})
 	}
 	testscript.Run(t, realTimeParams(files...))

@@ -18,9 +18,10 @@ import (
 
 // TestFirstGuest does what the README and the first tutorial say, with the lab's guest in the place of Debian.
 func TestFirstGuest(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.CI, tier.All)
 	t.Parallel()
 	t.Run("README", func(t *testing.T) {
+		tier.Of(t, tier.All)
 		lab := labtest.Up(t, 3)
 		followReadme(t, lab, lab.GuestImage()).checkLogins()
 	})

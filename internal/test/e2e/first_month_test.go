@@ -53,7 +53,7 @@ type month struct {
 
 // TestFirstMonth does what a new user meets after the first guest.
 func TestFirstMonth(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	m := &month{fleet: newLinuxFleet(t, 1, nasBlock)}
 	for _, name := range []string{"key1", "key2", "other"} {

@@ -19,7 +19,7 @@ import (
 )
 
 func TestSeedReplays(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	needReplay(t)
 	t.Parallel()
 	checkReplay(t, hoursFrom(10, 0.1)[0])

@@ -8,6 +8,7 @@ import (
 // maxFirstTierBinaries keeps make test within its time, much of which goes into compiling and linking tests.
 const maxFirstTierBinaries = 64
 
+//tier:race all
 func TestFirstTierHasFewBinaries(t *testing.T) {
 	t.Chdir("../../../..")
 	tests, err := readInventory(".")
