@@ -80,6 +80,8 @@ func describeTrash(t *state.Trash) string {
 	switch {
 	case t.Newer:
 		return t.DiskName() + " with its last writes"
+	case t.Empty:
+		return "empty disk, replaced by a restore"
 	case t.PoolLost:
 		return t.DiskName() + " in a lost pool, kept until purged"
 	case t.IsHeldLeftover():
@@ -145,6 +147,8 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 			}
 		}
 		return "", "it is being deleted"
+	case t.Empty:
+		return "", "it never held data"
 	case t.Doubted:
 		return "", "`novaplan takeover` first"
 	case t.Newer:

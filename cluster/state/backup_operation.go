@@ -42,6 +42,8 @@ type BackupJob struct {
 	Full bool `json:"full,omitempty"`
 	// Snapshot is what a restore brings back instead of a backup.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
+	// Fills is set on a restore whose plan found the disks that it replaces empty. It needs levelDefaults.
+	Fills bool `json:"fills,omitempty"`
 	// Into says for a RestoreElsewhere which disk of the backup, by its name, goes to which position in Instance.Disks.
 	Into map[string]int `json:"into,omitempty"`
 	// Released is set by the step StepReadPrefix. After the operation's end, see UnstoredBackups.

@@ -109,7 +109,7 @@ func (st State) CheckLevel(s *spec.Spec, ops []Operation) error {
 	for i := range ops {
 		op := &ops[i]
 		level = max(level, op.Variant().level)
-		if op.CutsPower || op.WasOn || op.WhileOff || op.Resumes || op.resizesEvacuee() ||
+		if op.CutsPower || op.WasOn || op.WhileOff || op.Resumes || op.resizesEvacuee() || op.fills() ||
 			op.Snapshot != nil && op.Snapshot.Only+op.Snapshot.Overlaid != "" ||
 			op.Build != nil && (st.hasParts(s, op.Build.Image) || st.hasParts(s, op.Build.Rescue)) {
 			level = max(level, levelDefaults)

@@ -25,6 +25,11 @@ func (s *DiskSnapshot) AsBackup() *Backup {
 	return b
 }
 
+// RecordsFills reports whether a restore can have BackupJob.Fills.
+func (st State) RecordsFills() bool { return !st.isBelow(levelDefaults) }
+
+func (o *Operation) fills() bool { return o.Backup != nil && o.Backup.Fills }
+
 // trashRestoredOver moves the disks that a restore or its revert has replaced to the trash. Each gets an entry of its
 // own, because their pools may differ. A revert knows them by their IDs; see Trash.Revertible.
 func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) {
@@ -40,7 +45,7 @@ func (t *transition) trashRestoredOver(op *Operation, in *Instance, old []Disk) 
 		t.Trash = t.Trash.With(id, &Trash{
 			ID: id, Instance: in.Address, UUID: in.UUID, Host: in.Host, Pool: in.PoolOf(d), Disks: []Disk{d},
 			Operation: op.ID, At: t.Time, Expires: t.Time.Add(max(in.TrashRetention, t.volumeRetention(d))),
-			Parts: parts, PoolLost: op.Recovery.Relocates(d),
+			Parts: parts, PoolLost: op.Recovery.Relocates(d), Empty: op.fills(),
 			Newer: t.Level >= levelFailover && op.Kind == RestoreElsewhere,
 		})
 	}

@@ -20,7 +20,7 @@ func (t *transition) noteRestoredVolume(op *Operation, v *Volume) {
 	}
 	if old, ok := t.Trash.Get(v.UUID + "-" + op.ID); ok {
 		trash := *old
-		trash.RestoredOver = v.UUID
+		trash.RestoredOver, trash.Empty = v.UUID, op.fills()
 		t.Trash = t.Trash.With(trash.ID, &trash)
 	}
 	if b := t.SourceOf(op.Backup); b != nil && op.SourceSnapshot() == nil && v.Image == nil &&

@@ -472,6 +472,8 @@ type Trash struct {
 	Merge *MergeJob `json:"merge,omitempty"`
 	// LastUse is that of a SnapshotPart.
 	LastUse time.Time `json:"last_use,omitzero"`
+	// Empty is set on a disk that was made for a restore, which has replaced it before anything was written to it.
+	Empty bool `json:"empty,omitempty"`
 	// Spent is set on a file that a snapshot has left by a move or a merge. The snapshot itself wasn't discarded.
 	Spent bool `json:"spent,omitempty"`
 }

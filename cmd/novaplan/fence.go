@@ -182,7 +182,7 @@ func (x *hostSwitch) send(
 ) error {
 	signals, stop := cli.NotifyInterrupts()
 	defer stop()
-	defer x.c.NewWaits().Begin("waiting for " + x.host.Name + " and its fence devices")()
+	defer x.c.NewWaits().Begin("waiting for " + x.host.Name)()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	var host *wire.Host

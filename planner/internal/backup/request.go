@@ -50,7 +50,7 @@ func OnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 		out.Fail(plan.Message{Code: plan.CodeUnsupported, Address: inst.Address(), Source: inst.Source(), Blocks: true,
 			Summary: fmt.Sprintf("%s has no place for backups", inst.Address()),
 			Detail: []string{
-				"Give it a backup block with a pool or a folder, and apply that first:",
+				"Give it a backup block with a pool or a folder and without enabled = false, and apply that first:",
 				"  backup {", `    interval = "24h"`, `    folder   = "backups"`, "  }",
 				guard.Advise(inst, plan.Ask{Action: plan.AskSnapshot},
 					advise.Command("snapshot %s", inst.Address())+" keeps its disks as they are now, in their own pools."),

@@ -48,6 +48,7 @@ func OnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *
 	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
 	j.Change.Details = r.describe()
 	j.Change.Facts.Fills = !inst.Domain.Power.Active() && hasEmptyDisks(given.State, inst.Have)
+	j.Op.Backup.Fills = j.Change.Facts.Fills && given.State.RecordsFills()
 	if !j.Change.Facts.Fills {
 		j.Change.Details = append(j.Change.Details,
 			"what is replaced goes to the trash for "+phrase.Duration(inst.Have.TrashRetention))

@@ -57,6 +57,7 @@ func VolumeOnRequest(given *input.Given, volumes *volume.Ledger, out *draft.Draf
 		j.WaitFor(create)
 		isEmpty = create.Op.Kind == ""
 	}
+	job.Fills = isEmpty && given.State.RecordsFills()
 	if s := job.Snapshot; s != nil && slices.ContainsFunc(s.Parts, func(p state.SnapshotPart) bool {
 		return given.State.GoesBackTo(&j.Op, p)
 	}) {

@@ -100,7 +100,7 @@ func (t *explainText) writePlacements() {
 	then := t.e.Placed
 	isKnown := then != nil && then.Placement != nil
 	if isKnown && (stays || t.o.Wide) {
-		t.line("\nIt arrived at %s. This is what the scheduler knew when it chose %s.",
+		t.line("\nIt arrived at %s. This is what the scheduler knew when the guest went to %s.",
 			then.At.Format(minuteFormat), then.Placement.Host)
 		t.writePlacement(then.Placement)
 	}

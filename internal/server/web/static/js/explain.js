@@ -38,7 +38,7 @@ function ranking({ candidates, ranked = [], rejections = [], note }, when, marke
 
 /** A recorded decision has hosts by the names that they had then, so they are no links. @param {wire.Placement} then */
 const decision = (then) => h('div',
-  ranking(then, `When the scheduler chose ${then.host}`, then.host, (name) => [name, name === then.host && ' (chosen)']));
+  ranking(then, `When it was placed on ${then.host}`, then.host, (name) => [name, name === then.host && ' (chosen)']));
 
 /** @param {wire.Placement} now @param {string} [current] the address of the instance's host */
 const weighing = (now, current) =>

@@ -87,7 +87,7 @@ const steps = {
 
   async 'an instance has the recorded decision, and the present weighing'() {
     await ann.visit('#/instance/web[0]');
-    await ann.sees(/When the scheduler chose kvm\d, 3 of 3 hosts could take it/);
+    await ann.sees(/When it was placed on kvm\d, 3 of 3 hosts could take it/);
     await ann.sees('(chosen)', '.plain');
     await ann.page.getByText('How it would be placed now').click();
     await ann.sees('If it were placed now');

@@ -54,7 +54,7 @@ test('stacks', async (t) => {
       await sees(who === 'admin' ? '3 instances on 2 hosts' : '2 instances in shop');
       await user.follow('shop/web-0');
       await sees(/Put there by/);
-      await sees(/When the scheduler chose kvm/);
+      await sees(/When it was placed on kvm/);
       await user.press('Reboot');
       await user.press('Reboot shop/web-0');
       await user.follow('Plan another count');
