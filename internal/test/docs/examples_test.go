@@ -46,7 +46,7 @@ var proofs = map[string][]string{
 	"suspend":        {"suspend on kvm1 done", "resume on kvm1 done"},
 	"terminate":      {"terminate on kvm1 done", "undelete on kvm1 done"},
 	"trash":          {"novaplan undelete instance.web", "The trash is empty."},
-	"update":         {"4 to restart in place", "4 operations done"},
+	"update":         {"4 to resize", "4 operations done"},
 	"volume":         {"attach on kvm1 done", "grow-volume on kvm1 done", "detach on kvm1 done"},
 }
 
