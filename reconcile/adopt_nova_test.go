@@ -5,9 +5,12 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/novaplan/novaplan/internal/test/tooltest/tier"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // novaBase and the config drive have "image" in their names, because the fixture takes other unused files for leaks.
@@ -60,6 +63,30 @@ func TestNovasGuestNeedsTheWordForItsOwnHost(t *testing.T) {
 		f.spec.Hosts[0].NovaComputeOff = true
 		if p := f.plan(); len(p.Errors) > 0 || !strings.Contains(fmt.Sprint(p.Warnings), "overlay networks") {
 			t.Errorf("errors %+v, warnings %+v", p.Errors, p.Warnings)
+		}
+	})
+}
+
+// The migration keeps the marks, but a layer in the guest's new pool can't be added to a base in Nova's folder.
+func TestReplicaFollowsAGuestOutOfNovasFolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3, false)
+		f.startController()
+		defer f.kill()
+		def := novaGuest()
+		def.Disks, f.spec.Hosts[0].NovaComputeOff = def.Disks[:1], true
+		f.wantAdopted(def)
+		f.apply()
+		f.replicateOnSecond()
+		f.setMode(3, spec.ModeActive)
+		f.apply()
+		f.do(plan.Ask{Action: plan.AskMigrate, Instance: f.only().Address, Host: "host.kvm3"})
+		f.writeAll(3)
+		f.checkReplicasFollow()
+		for _, d := range f.rec.State().ReplicaOf(f.only()).Copy.Disks {
+			if path.Dir(d.Base) != f.spec.Pools[0].Path {
+				t.Errorf("the replica has %s", d.Base)
+			}
 		}
 	})
 }

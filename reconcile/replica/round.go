@@ -200,7 +200,11 @@ func (rd *round) survey(ctx context.Context) error {
 	}
 	for _, d := range disks {
 		from := disk.At(rd.Instance.Host, rd.Instance.PoolOf(d.Disk), cmp.Or(rd.tops[d.Path], d.Path))
-		rd.disks = append(rd.disks, roundDisk{NamedDisk: d, from: from, was: rd.copyAtPartner().DiskOf(d.Path)})
+		was := rd.copyAtPartner().DiskOf(d.Path)
+		if was != nil && was.Pool.Path != rd.Instance.PoolOf(d.Disk).Path {
+			was = nil // A migration has taken the disk out of Nova's folder. The old copy stays until the new one is whole.
+		}
+		rd.disks = append(rd.disks, roundDisk{NamedDisk: d, from: from, was: was})
 	}
 	h, err := rd.checkDomain(ctx)
 	if err != nil {
@@ -369,7 +373,7 @@ func (rd *round) commitCopy(ctx context.Context) error {
 	err := rd.note(ctx, func(n *state.ReplicaNote) {
 		n.Lost = doubtedFiles(n.Copy) // Somebody may miss what they have written there, or the guest's disk may be the bad one.
 		old := slices.DeleteFunc(n.Copy.Files(), func(f state.ReplicaFile) bool {
-			return slices.Contains(now.Files(), f) || slices.Contains(n.Lost, f)
+			return hasFile(now, f) || slices.Contains(n.Lost, f)
 		})
 		slices.Reverse(old) // A layer may name its base as its backing file, and so has to go first.
 		scratch := slices.DeleteFunc(rd.undeleted(n.Next.Files), func(f state.ReplicaFile) bool {
@@ -385,6 +389,11 @@ func (rd *round) commitCopy(ctx context.Context) error {
 		rd.slot.explained = len(recopied) > 0
 	}
 	return err
+}
+
+// hasFile reports whether a copy has a file, however each describes its pool.
+func hasFile(c *state.ReplicaCopy, f state.ReplicaFile) bool {
+	return slices.ContainsFunc(c.Files(), func(own state.ReplicaFile) bool { return own.Host == f.Host && own.Path == f.Path })
 }
 
 // whyRecopied returns why a copy couldn't be added to.

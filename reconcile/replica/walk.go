@@ -90,8 +90,7 @@ func refOf(f state.ReplicaFile) disk.Ref { return disk.At(f.Host, f.Pool, f.Path
 // spendWalks ends the chosen walks. Their new files are spent, unless the copy has them by now.
 func spendWalks(n *state.ReplicaNote, chosen func(state.ReplicaWalk) bool) {
 	n.Walks = slices.DeleteFunc(n.Walks, func(w state.ReplicaWalk) bool {
-		isInCopy := func(f state.ReplicaFile) bool { return f.Host == w.File.Host && f.Path == w.File.Path }
-		if chosen(w) && w.IsNew && !slices.ContainsFunc(n.Copy.Files(), isInCopy) {
+		if chosen(w) && w.IsNew && !hasFile(n.Copy, w.File) {
 			n.Spent = append(n.Spent, w.File)
 		}
 		return chosen(w)
