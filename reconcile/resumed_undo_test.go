@@ -34,6 +34,26 @@ func TestVanishedGuestIsNotStartedBesideAFencedSource(t *testing.T) {
 	})
 }
 
+// The guest may have arrived on the host that was wiped. The death of the source doesn't thaw it.
+func TestGuestOfAWipedDestinationStaysFrozenBesideAFencedSource(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		in, _ := f.stoppedGuest()
+		f.setPower(spec.Running)
+		f.apply()
+		drainFirst(f)
+		f.interruptBefore("migrate")
+		f.removeAtBothEnds(in) // as after the guest's arrival, together with the wipe
+		f.world.Wipe("kvm2")
+		f.resumeWork()
+		f.world.SetCondition("kvm1", sim.Down)
+		f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+		time.Sleep(time.Hour)
+		if f.only().Phase != state.Frozen {
+			t.Errorf("the guest isn't frozen\n%s", f.dump())
+		}
+	})
+}
+
 // An undo moves the unchanged copies of a fenced source to the trash. That source may be back after a crash.
 func TestGuestDoesNotMoveOntoACopyInTheTrash(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
