@@ -34,24 +34,40 @@ func TestVanishedGuestIsNotStartedBesideAFencedSource(t *testing.T) {
 	})
 }
 
-// The guest may have arrived on the host that was wiped. The death of the source doesn't thaw it.
-func TestGuestOfAWipedDestinationStaysFrozenBesideAFencedSource(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet) {
-		in, _ := f.stoppedGuest()
-		f.setPower(spec.Running)
-		f.apply()
-		drainFirst(f)
-		f.interruptBefore("migrate")
-		f.removeAtBothEnds(in) // as after the guest's arrival, together with the wipe
-		f.world.Wipe("kvm2")
-		f.resumeWork()
-		f.world.SetCondition("kvm1", sim.Down)
-		f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
-		time.Sleep(time.Hour)
-		if f.only().Phase != state.Frozen {
-			t.Errorf("the guest isn't frozen\n%s", f.dump())
-		}
-	})
+// The guest has arrived unseen on a host that is then wiped. The dead source can't tell that it has left.
+func TestGuestOfAWipedDestinationIsFrozenBesideAFencedSource(t *testing.T) {
+	for name, freezesFirst := range map[string]bool{"frozen first": true, "fenced first": false} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				f.kill()
+				f.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
+				f.startController()
+				f.wantInstances(1)
+				f.apply()
+				f.setMode(1, spec.ModeDrain)
+				f.approve()
+				time.Sleep(time.Minute)
+				f.kill()
+				time.Sleep(time.Hour)
+				f.world.Wipe("kvm2")
+				if freezesFirst {
+					f.resumeWork()
+					f.kill()
+				}
+				f.world.SetCondition("kvm1", sim.Down)
+				f.startController()
+				f.must(f.c.Fence(t.Context(), planner.FenceRequest{Host: "host.kvm1", ByHand: true}))
+				time.Sleep(time.Hour)
+				if f.only().Phase != state.Frozen {
+					t.Fatalf("the guest isn't frozen\n%s", f.dump())
+				}
+				f.resolve(f.only().Address, "kvm1")
+				if in := f.only(); in.Phase != state.Active || in.Host != "host.kvm1" {
+					t.Errorf("the operator's choice has no effect\n%s", f.dump())
+				}
+			})
+		})
+	}
 }
 
 // An undo moves the unchanged copies of a fenced source to the trash. That source may be back after a crash.

@@ -91,6 +91,11 @@ func (r *Runner) deleteAttempts(ctx context.Context, keep int) error {
 			return r.freezeError(r.observeMigration(ctx))
 		}
 	}
+	if keep == 0 && r.mayHaveUsedCopies() {
+		if err := r.commitStep(ctx, stepUnusedPrefix+r.lastAttempt()); err != nil {
+			return err
+		}
+	}
 	if keep == 0 {
 		if err := r.giveBasesBack(ctx); err != nil {
 			return err

@@ -90,6 +90,6 @@ func (r *Runner) undefineStoppedDest(ctx context.Context) error {
 	return r.undefineDomain(ctx, r.op.To)
 }
 
-// stepUnusedPrefix is followed by the token of an attempt whose copies are deleted because the domain has vanished.
-// Without that step, a missing copy may have been in use.
+// stepUnusedPrefix is followed by the token of an attempt whose copies are deleted although the guest could have run on
+// them. Without that step, a missing copy may have been in use.
 const stepUnusedPrefix = "unused "

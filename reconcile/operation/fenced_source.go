@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/disk/newest"
 )
 
@@ -94,9 +92,6 @@ func (r *Runner) endIfSourceFenced(ctx context.Context, seq Sequence) (Outcome, 
 	case s.isUndecided(), hasArrived && r.inst.NeedsCopy(),
 		r.isCommitted(stepLeaving) && s.Old.Written != newest.No: // The copies may be all that is left of the guest.
 		return r.frozenOutcome(s), true
-	case r.inst.Phase == state.Frozen && r.op.Kind == state.Live && r.lacksCopies(ctx, s):
-		// The destination was wiped, so that its lack of a domain doesn't show that the guest never ran there.
-		return r.frozenOutcome(s), true
 	}
 	cause := fmt.Errorf("%s died on the way: %w", r.hostName(r.op.From), sourceErr)
 	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
@@ -129,14 +124,6 @@ func (r *Runner) finishWithoutSource(ctx context.Context, seq Sequence, sourceEr
 // frozenOutcome leaves the choice between two copies of the disks to the operator.
 func (r *Runner) frozenOutcome(s Sides) Outcome {
 	return Outcome{End: Parked, Err: r.freezeError(s), Frozen: true, Revoking: r.op.Phase == state.Revoking}
-}
-
-// lacksCopies reports whether a file that a migration has made at its destination is gone, or can't be found.
-func (r *Runner) lacksCopies(ctx context.Context, s Sides) bool {
-	return slices.ContainsFunc(r.copiedRefs(r.op.To, s.New.Disks), func(at disk.Ref) bool {
-		exists, err := r.fileExists(ctx, at)
-		return err != nil || !exists
-	})
 }
 
 // isCreateOnDeadHost reports whether a create can't be undone because its host is fenced and doesn't answer. Nothing

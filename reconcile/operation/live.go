@@ -224,6 +224,11 @@ func (r *Runner) sendMigration(ctx context.Context, before error) error {
 	if err != nil {
 		return err
 	}
+	if r.inst.NeedsCopy() && len(r.journal().Attempts()) > 0 {
+		if err := r.commitOnce(ctx, journal.StepSent+r.lastAttempt()); err != nil {
+			return err
+		}
+	}
 	if r.isAborted() { // The hypervisor would ignore an abort that precedes the migration.
 		return ErrAborted
 	}

@@ -176,6 +176,7 @@ func (r *Runner) observeMigration(ctx context.Context, off ...spec.Address) Side
 		r.observeCold(ctx, &s)
 	} else {
 		r.inferLive(&s, hasCopies)
+		r.observeWipe(ctx, &s)
 	}
 	if s.New.IsInUse() && !hasCopies {
 		s.New.Domain = newest.Astray
@@ -265,6 +266,27 @@ func (r *Runner) inferLive(s *Sides, hasCopies bool) {
 			s.New.doubt()
 		}
 	}
+}
+
+// observeWipe looks for the copies of a live migration whose source can't show that the guest has stayed. If they are
+// gone with the domain, the lack of that domain is no proof that the guest never ran on them.
+func (r *Runner) observeWipe(ctx context.Context, s *Sides) {
+	if s.Stage != newest.Switching || s.Old.isReadable() || s.New.Domain != newest.Absent || !r.mayHaveUsedCopies() {
+		return
+	}
+	for _, at := range r.copiedRefs(r.op.To, s.New.Disks) {
+		if exists, err := r.fileExists(ctx, at); err != nil || !exists {
+			s.New.Missing, s.New.Err = err == nil, err
+			s.New.doubt()
+			return
+		}
+	}
+}
+
+// mayHaveUsedCopies reports whether a live migration was sent into the latest copies, and hasn't given them up.
+func (r *Runner) mayHaveUsedCopies() bool {
+	return len(r.journal().Attempts()) > 0 && r.isCommitted(journal.StepSent+r.lastAttempt()) &&
+		!r.isCommitted(stepUnusedPrefix+r.lastAttempt())
 }
 
 func (s Side) isAt(states ...EndState) bool {

@@ -28,6 +28,8 @@ const (
 const (
 	// StepProbe is followed by the token of the probe files that may exist in the instance's shared pools.
 	StepProbe = "probe "
+	// StepSent is followed by the token of an attempt into whose files a live migration may have been sent.
+	StepSent = "sent "
 	// StepLanded says that the guest of a live migration was seen running at the destination. The disk there is then
 	// known to be the newest, even if that host fails before the source can be read.
 	StepLanded = "landed"
