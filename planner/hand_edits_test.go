@@ -88,6 +88,25 @@ func TestPlansSayWhatBecomesOfEdits(t *testing.T) {
 	}
 }
 
+func TestNewLimitsOfAVolumeDropOnlyItsOwnEdits(t *testing.T) {
+	for serial, want := range map[string]bool{"data": true, "root": false} {
+		s := fleetSpec(2, inst("a", "small"))
+		s.Pools = []spec.Pool{{Address: "pool.p", Name: "p", Path: "/p", Shared: true}}
+		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p"}}
+		s.Instances[0].Attach = []spec.Attach{{Volume: "volume.data"}}
+		w := newTestFleet(t, s)
+		w.converge(s)
+		in, _ := w.st.Instances.Get("instance.a")
+		w.domain(in).Edits = []observed.HandEdit{{Path: "/domain/devices/disk[serial='" + serial + "']/iotune", Live: true}}
+		p := w.plan(edit(s, func(s *spec.Spec) { s.Volumes[0].IOTune.ReadIOPS = 9 }),
+			plan.Options{Leave: []string{plan.ReasonFoundChanged}})
+		drops := slices.ContainsFunc(p.Changes, func(ch plan.Change) bool { return ch.DropsEdits() })
+		if len(p.Operations) == 0 || drops != want {
+			t.Errorf("%s: got %+v, %s", serial, p.Changes, allThatIsSaid(p))
+		}
+	}
+}
+
 func TestAutostartOfABuiltGuest(t *testing.T) {
 	w, s, _, d := singleInstance(t)
 	d.Autostart = true

@@ -222,8 +222,15 @@ func isResetLive(st state.State, op *state.Operation, e observed.HandEdit) bool 
 		return false
 	}
 	was, has := have.Setup.OrNone(), func(part string) bool { return strings.Contains(e.Path, part) }
-	return has("/disk[") && has("/source") ||
-		has("/iotune") && (was.IO != op.Setup.IO || !slices.Equal(was.VolumeIO, op.Setup.VolumeIO)) ||
+	getsNewLimits := was.IO != op.Setup.IO
+	for _, d := range have.Disks {
+		if d.IsVolume() && !d.Volume.Boot && has("'"+d.Volume.Serial+"'") {
+			before, _ := was.LimitsOf(d.Volume.Address)
+			after, _ := op.Setup.LimitsOf(d.Volume.Address)
+			getsNewLimits = before != after
+		}
+	}
+	return has("/disk[") && has("/source") || has("/iotune") && getsNewLimits ||
 		(has("/bandwidth") || has("/cputune")) && was.Tuning != op.Setup.Tuning
 }
 
