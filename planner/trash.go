@@ -146,6 +146,9 @@ func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
 				return "", fmt.Sprintf("it is deleted after %s, which it holds", held[0].Address)
 			}
 		}
+		if t.Seal != "" {
+			return "", "it is deleted once no other disk needs it"
+		}
 		return "", "it is being deleted"
 	case t.Empty:
 		return "", "it never held data"
