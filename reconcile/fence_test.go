@@ -157,6 +157,21 @@ func TestAnOutletThatIsRemovedDuringAnAttemptStaysOn(t *testing.T) {
 	})
 }
 
+// An agent that was started may cut the power late, even if the host has only its lease by now.
+func TestARemovedFenceAgentIsWaitedOut(t *testing.T) {
+	withFencing(t, func(f *fleet) { f.spec.Fencing.Leases = "/srv/leases" }, func(f *fleet) {
+		f.must(f.c.Fence(f.t.Context(), planner.FenceRequest{Host: "host.kvm1"}))
+		f.spec.Hosts = slices.Clone(f.spec.Hosts)
+		f.spec.Hosts[0].Fence = nil
+		f.apply()
+		f.world.SetCondition("kvm1", sim.Up)
+		time.Sleep(30 * time.Second)
+		f.wantStage(state.HostReturning, "waits out the fence agents")
+		time.Sleep(5 * time.Minute)
+		f.wantStage(state.HostUp, "")
+	})
+}
+
 func TestFencingOnRequest(t *testing.T) {
 	withFencing(t, func(f *fleet) { f.spec.Fencing.Enabled = false }, func(f *fleet) {
 		ask := func(do func(context.Context, planner.FenceRequest) error, r planner.FenceRequest, refusal string) {

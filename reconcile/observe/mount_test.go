@@ -6,6 +6,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // TestEvidence: a pool is used only if its storage is known to be present, never if its directory may be an unmounted
@@ -101,5 +102,10 @@ func TestFirstWritesAreRecorded(t *testing.T) {
 	used := state.PoolInventory{CapacityMiB: 500 << 10, AvailableMiB: 500<<10 - 9, WrittenMiB: 9}
 	if got := suppressJitter(&empty, used); got != used {
 		t.Errorf("got %+v", got)
+	}
+	pool := observedPool{pool: &spec.Pool{}, listed: true}
+	pool.info.Capacity, pool.info.Available, pool.files.bytes = 1<<30, 1<<29, 4096
+	if got := pool.inventory(nil); got.WrittenMiB != 1 {
+		t.Errorf("4 KiB pass for %d MiB", got.WrittenMiB)
 	}
 }
