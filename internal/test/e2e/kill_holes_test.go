@@ -13,24 +13,18 @@ import (
 )
 
 const withLargeDisk = `
-volume "data" {
-  size = "1TiB"
-  pool = pool.local
-}
-
 instance "db" {
   vcpus = 1
   ram   = "128MiB"
-  disk  = "1GiB"
+  disk  = "1TiB"
   image = image.counter
   pool  = pool.local
-  attach { volume = volume.data }
 
   shutdown_timeout = "1s"
 }
 `
 
-// TestKilledWhileSkippingHoles kills the snapshot of a disk that is larger than those of the kill matrix. Its job is in
+// TestKilledWhileSkippingHoles kills the copy of a disk that is larger than those of the kill matrix. Its job is in
 // pull mode, and outlives novaplan. The next apply must end it, and keep nothing of its copy.
 func TestKilledWhileSkippingHoles(t *testing.T) {
 	tier.Of(t, tier.All)
@@ -39,10 +33,10 @@ func TestKilledWhileSkippingHoles(t *testing.T) {
 	f.counter()
 	f.edit("hosts.np.hcl", "  bridge_mappings", "  capacity { disk = \"100TiB\" }\n  bridge_mappings")
 	f.apply()
-	f.writeTo(db, 1, "write -P 1 500G 256M")
+	f.writeTo(db, 0, "write -P 1 500G 256M")
 	domain, files := f.instance(db).Domain, len(f.files())
 	hasJob := func() bool { return strings.Contains(f.lab.Virsh("kvm1", "domjobinfo", domain), "Backup") }
-	p := f.begin("snapshot", "-all-disks", "-name", "s", "-auto-approve", db)
+	p := f.begin("snapshot", "-all-disks=false", "-name", "s", "-auto-approve", db)
 	// The job needs a thousand requests of novaplan, which runs only for moments until the job is seen.
 	isHeldInJob := func() bool {
 		if p.signal(syscall.SIGSTOP); hasJob() {
@@ -58,12 +52,12 @@ func TestKilledWhileSkippingHoles(t *testing.T) {
 	if p.wait(); !hasJob() {
 		t.Fatal("the job has not outlived novaplan")
 	}
-	f.writeTo(db, 1, "write -P 2 500G 256M") // The job saves the old blocks in its copy.
+	f.writeTo(db, 0, "write -P 2 500G 256M") // The job saves the old blocks in its copy.
 	f.apply()
-	if now := f.files(); hasJob() || len(now) != files+3 {
-		t.Errorf("a job is left, or the snapshot hasn't added two copies and a label to %d files: %q", files, now)
+	if now := f.files(); hasJob() || len(now) != files+2 {
+		t.Errorf("a job is left, or the snapshot hasn't added a copy and its label to %d files: %q", files, now)
 	}
-	f.writeTo(db, 1, "write -P 3 500G 1M")
+	f.writeTo(db, 0, "write -P 3 500G 1M")
 	f.run("restore", db, "-snapshot", "s", "-auto-approve").ok()
-	f.lab.Exec("kvm1", "qemu-io", "-rU", "-c", "read -P 2 500G 256M", f.disksOf(db)["vdb"])
+	f.lab.Exec("kvm1", "qemu-io", "-rU", "-c", "read -P 2 500G 256M", f.disksOf(db)["vda"])
 }

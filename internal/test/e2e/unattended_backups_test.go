@@ -205,7 +205,11 @@ func (s *site) outlivesHangingNAS() {
 	})
 	s.run("status").neverSays("unreachable")
 	resume()
-	s.t.Logf("the backup that met the hanging NAS: %v", backup.wait().err())
+	if err := backup.wait().err(); err != nil {
+		s.t.Logf("the backup that met the hanging NAS: %v", err)
+		s.run("status").says("its last backup failed")
+		s.run("backup", "-auto-approve", siteDB).ok()
+	}
 	s.isQuiet()
 }
 
