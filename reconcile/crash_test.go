@@ -247,7 +247,7 @@ func rescued(f *fleet) {
 //
 //tier:race all
 func TestKillAtEachStep(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.CI)
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

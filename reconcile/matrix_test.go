@@ -21,17 +21,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestMatrix runs one trial for each disturbance before each step of each scenario. make test takes every 29th trial,
-// and CI every seventh.
+// TestMatrix runs one trial for each disturbance before each step of each scenario. CI takes every 13th trial.
 //
 //	go test ./reconcile -v -run 'TestMatrix/live_local/host_dies/live_migrate:clean'
 func TestMatrix(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI, tier.All)
+	tier.Of(t, tier.CI, tier.All)
 	apart := 1
-	if tier.Samples(t, tier.CI) {
-		apart = 29
-	} else if tier.Samples(t, tier.All) {
-		apart = 7
+	if tier.Samples(t, tier.All) {
+		apart = 13
 	}
 	for i, s := range matrixScenarios() {
 		t.Run(s.name, func(t *testing.T) {

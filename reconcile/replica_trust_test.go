@@ -115,7 +115,7 @@ func TestFailingComparisonLeavesTheReplicaFresh(t *testing.T) {
 
 // Each trial disturbs a round that compares after another of its calls, while the guest writes.
 func TestComparisonSurvivesADisturbanceAtEveryCall(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	for _, kind := range []string{"crash", "lost", "late"} {
 		for n, reached := 1, true; reached && !t.Failed(); n++ {
 			withReplica(t, quickHosts, func(r *roundFleet) {

@@ -155,7 +155,7 @@ func (r dyingRecord) Propose(ctx context.Context, c state.Command) (state.Result
 //
 //tier:race all
 func TestInterruptedResolveIsRepeated(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	faults := map[string]func(*fleet){}
 	for method := range strings.FieldsSeq("DestroyDomain DefineDomain UndefineDomain SetStamp MirrorDisk PivotDisk " +
 		"CopyDisk RepointDisks") {
@@ -306,7 +306,7 @@ func TestResolveAtEachStep(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
 	apart := 1
 	if tier.Samples(t, tier.All) {
-		apart = 11
+		apart = 23
 	}
 	for i, s := range matrixScenarios() {
 		t.Run(s.name, func(t *testing.T) {

@@ -382,7 +382,7 @@ func TestChainsEndAtTheirLimit(t *testing.T) {
 //
 //tier:race all
 func TestRandomChains(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	for seed := range uint64(24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			with := withChainedGuest

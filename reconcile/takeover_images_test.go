@@ -90,7 +90,7 @@ func TestTakeoverFindsImages(t *testing.T) {
 //
 //tier:race all
 func TestRecordLostWhileShelving(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -130,7 +130,7 @@ func TestRevokedMigrationThatArrivesIsDone(t *testing.T) {
 
 //tier:race all
 func TestFirstUndoKeepsTheCopyOfALostDisk(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	for _, c := range copyingOperations[:3] {
 		for _, loss := range []string{"missing", "unreadable"} {
 			if loss == "unreadable" && c.action != state.Migrate { // A fault can't hit one pool of a host.

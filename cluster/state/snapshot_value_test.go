@@ -81,10 +81,10 @@ func checkRows[V any](t *testing.T) {
 }
 
 func TestRowDecoderOnDamagedRows(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.Quick, tier.All)
 	data, check := encodeFilled[*Instance](t), decodesLikeLibrary[*Instance]()
 	for i, was := range data {
-		if tier.Samples(t, tier.CI) && i%7 != 0 {
+		if tier.Samples(t, tier.All) && i%7 != 0 {
 			continue
 		}
 		check(t, data[:i])

@@ -13,13 +13,13 @@ import (
 // that TestMain puts on the PATH, because they also stop them.
 func TestPage(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	for _, name := range []string{"maintenance", "access", "signon", "stacks", "guests", "snapshots", "lists"} {
+	for _, name := range []string{"maintenance", "access", "guests"} {
 		t.Run(name, func(t *testing.T) {
 			tier.Of(t, tier.CI) // A resumed run repeats only those that have failed.
 			browsertest.Run(t, "page/"+name+".js")
 		})
 	}
-	for _, name := range []string{"tasks", "counts", "folder", "scale"} {
+	for _, name := range []string{"signon", "stacks", "snapshots", "lists", "tasks", "counts", "folder", "scale"} {
 		t.Run(name, func(t *testing.T) {
 			tier.Of(t, tier.All)
 			browsertest.Run(t, "page/"+name+".js")

@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// everydayScripts are the scripts of make test. CI runs all others.
+// everydayScripts are the scripts of make test. The slower tiers run the others.
 var everydayScripts = strings.Fields(`
 	accidents backup bad_flags bad_plan choose drain drift evacuate eval events everyday_edits fence fmt found group
 	hardware_placement init lists migrate_confirm module_lists output plan_markdown pools power rebuild rename
@@ -53,16 +53,16 @@ var everydayScripts = strings.Fields(`
 // maxEverydayCommands keeps make test within its time.
 const maxEverydayCommands = 530
 
+// maxCommandsInCI keeps CI within its time. make test-all runs the scripts that have more commands.
+const maxCommandsInCI = 25
+
 // commandLine matches a line of a script that starts a process.
 var commandLine = regexp.MustCompile(`(?m)^(\[\S+\] |! )*(exec|follow|novaplan)\b`)
 
 func TestFirstTierHasFewCommands(t *testing.T) {
 	commands := 0
 	for _, name := range everydayScripts {
-		text, err := os.ReadFile("testdata/script/" + name + ".txtar")
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := readScript(t, "testdata/script/"+name+".txtar")
 		if realTimeLine.Match(text) {
 			t.Errorf("%s takes real time: remove it from everydayScripts, and CI will run it", name)
 		}
@@ -87,8 +87,10 @@ func TestScripts(t *testing.T) {
 
 // TestScriptsOfRarerCases runs the other scripts that have one command at a time.
 func TestScriptsOfRarerCases(t *testing.T) {
-	tier.Of(t, tier.CI)
-	files := slices.DeleteFunc(scripts(t), func(file string) bool { return isEveryday(file) || takesRealTime(t, file) })
+	tier.Of(t, tier.CI, tier.All)
+	files := slices.DeleteFunc(scriptsOfTier(t), func(file string) bool {
+		return isEveryday(file) || takesRealTime(t, file)
+	})
 	if len(files) == 0 && testing.Short() {
 		t.Skip("-short has no such script")
 	}
@@ -98,7 +100,7 @@ func TestScriptsOfRarerCases(t *testing.T) {
 // TestScriptsInRealTime runs the scripts that start servers or background processes, or wait.
 func TestScriptsInRealTime(t *testing.T) {
 	tier.Of(t, tier.CI, tier.All)
-	files := slices.DeleteFunc(scripts(t), func(file string) bool { return !takesRealTime(t, file) })
+	files := slices.DeleteFunc(scriptsOfTier(t), func(file string) bool { return !takesRealTime(t, file) })
 	if testing.Short() && !tier.Reaches(t, tier.All) { // Under the race detector, CI has time for a sixth of them.
 		files = slices.DeleteFunc(files, func(file string) bool {
 			return crc32.ChecksumIEEE([]byte(filepath.Base(file)))%6 != 0
@@ -107,16 +109,27 @@ func TestScriptsInRealTime(t *testing.T) {
 	testscript.Run(t, realTimeParams(files...))
 }
 
+// scriptsOfTier returns the scripts that are short enough for the tier of this run.
+func scriptsOfTier(t *testing.T) []string {
+	return slices.DeleteFunc(scripts(t), func(file string) bool {
+		return !tier.Reaches(t, tier.All) && len(commandLine.FindAll(readScript(t, file), -1)) > maxCommandsInCI
+	})
+}
+
+func readScript(t *testing.T, file string) []byte {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
 // realTimeLine matches a line that runs something in the background, sleeps or has a command of realTimeParams.
 var realTimeLine = regexp.MustCompile(`(?m)^[^#\n]*( &(\w+&)? *($|#)|\bsleep \d)|` +
 	`^(\[\S+\] |! )*(until|logs|serving|ports|datagrams|scheduler) [^={]`)
 
 func takesRealTime(t *testing.T, script string) bool {
-	text, err := os.ReadFile(script)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return realTimeLine.Match(text)
+	return realTimeLine.Match(readScript(t, script))
 }
 
 // realTimeParams adds the commands that wait or serve to scriptParams. Each new one must be in realTimeLine.

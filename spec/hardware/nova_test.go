@@ -180,7 +180,7 @@ type novaVerdict struct {
 }
 
 func TestSameVerdictsAsNova(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	if exec.CommandContext(t.Context(), "testdata/nova", "there").Run() != nil {
 		tooltest.Missing(t, "Nova", "install-ci")
 	}

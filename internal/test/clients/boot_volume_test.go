@@ -12,7 +12,7 @@ import (
 const volumeSnapshotsAPI = " /volume/v3/snapshots/"
 
 func TestCommandsForBootVolumes(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "boots")
 	sh := u.Shell(t)

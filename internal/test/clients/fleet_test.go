@@ -129,7 +129,7 @@ func TestQuotasAndUsage(t *testing.T) {
 
 // TestAdminCommands has a cluster of its own, because it disables and fences hosts.
 func TestAdminCommands(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	c := cloudtest.Start(t, cloudtest.Fleet)
 	admin, u := novaUser{c.NewAdmin(t, "admin"), t, "2.53"}, novaUser{c.NewUser(t, "shop"), t, "2.53"}

@@ -82,7 +82,7 @@ func TestGophercloudRevokesOneLogin(t *testing.T) {
 }
 
 func TestIdentityCommands(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "keystone")
 	sh := u.Shell(t)

@@ -349,7 +349,7 @@ func TestUploadOutlivesItsLeader(t *testing.T) {
 }
 
 func TestImagesWithOpenStackClient(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "images-cli")
 	sh, dir := u.Shell(t), t.TempDir()

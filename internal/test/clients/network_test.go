@@ -232,7 +232,7 @@ volume "data" { size = 2 }`)
 }
 
 func TestNetworkAndVolumeCommands(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "cables")
 	sh := u.Shell(t)

@@ -25,7 +25,7 @@ func checkGuestsGetSCSI(t *testing.T, u *cloudtest.User, image string) {
 }
 
 func TestPacker(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	packer, u := cloudtest.Program(t, "packer", "packer"), cloudtest.Shared(t).NewUser(t, "packer")
 	builder := func(name, more string) string {

@@ -113,7 +113,7 @@ func TestPortsOnAProjectsOwnNetwork(t *testing.T) {
 }
 
 func TestCommandsForPortFilters(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	u := cloudtest.Shared(t).NewUser(t, "vlans-commands")
 	ownNetwork(t, u, `"name":"back"`)

@@ -89,7 +89,7 @@ func TestOpenAPIPassesValidators(t *testing.T) {
 
 // TestGeneratedClient generates types from the OpenAPI document, checks the example against them, and runs it.
 func TestGeneratedClient(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	dir := nodeProject(t)
 	shell(t, dir, "node_modules/.bin/openapi-typescript openapi.json -o schema.d.ts && node_modules/.bin/tsc")

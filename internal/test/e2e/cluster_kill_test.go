@@ -46,8 +46,10 @@ func TestCluster(t *testing.T) {
 	c.steady = c.ticks(onlooker)
 	t.Run("leader killed while creating", func(t *testing.T) { c.in(t).killedWhileCreating() })
 	t.Run("leader killed while draining", func(t *testing.T) { c.in(t).killedWhileDraining() })
-	t.Run("cut off", func(t *testing.T) { c.in(t).cutOff() })
-	t.Run("hung", func(t *testing.T) { c.in(t).hung() })
+	if tier.Reaches(t, tier.All) {
+		t.Run("cut off", func(t *testing.T) { c.in(t).cutOff() })
+		t.Run("hung", func(t *testing.T) { c.in(t).hung() })
+	}
 	t.Run("failover", func(t *testing.T) { c.in(t).failover() })
 }
 

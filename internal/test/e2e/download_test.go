@@ -37,7 +37,7 @@ func (f *fleet) runHere(program string, args ...string) string {
 
 // TestDownloadsAreEqualByContent compares each kind of source with the disk that QEMU has.
 func TestDownloadsAreEqualByContent(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const db = "instance.db"
 	f := newCounterFleet(t, 1, fmt.Sprintf(withBackups, t.TempDir()))

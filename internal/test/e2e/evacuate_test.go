@@ -34,7 +34,7 @@ func (f *fleet) marker(address string) string {
 // UEFI variables. When the host returns, it starts nothing and its stale definition is removed. The guest is then
 // terminated and undeleted, again with the same disk.
 func TestDeadHost(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const guest = `
 instance "vm" {

@@ -48,7 +48,7 @@ instance "web" {
 
 // TestNICsOfARunningGuest adds, changes and removes NICs under one guest, which then migrates.
 func TestNICsOfARunningGuest(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newFleet(t, "")
 	for _, host := range []string{"kvm1", "kvm2"} {

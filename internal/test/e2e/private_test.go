@@ -106,7 +106,7 @@ func (f *fleet) migrator(flags ...string) func() {
 
 // TestHostsTalkInPrivate captures a live move and the copies of a replica, with nothing set up.
 func TestHostsTalkInPrivate(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	lab := labtest.Up(t, 2, labtest.Traits("kvm1", unprivileged), labtest.Traits("kvm2", unprivileged))
 	f := newReadmeFleet(t, lab, lab.GuestImage())

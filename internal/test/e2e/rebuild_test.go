@@ -33,7 +33,7 @@ instance "anew" {
 // its name and addresses. The guest is then rescued: it boots from a fresh disk, and changes made to its own disk
 // persist after the rescue.
 func TestRebuildAndRescue(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	f := newLinuxFleet(t, 1, anew)
 	const address = "instance.anew"

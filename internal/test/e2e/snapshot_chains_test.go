@@ -297,7 +297,7 @@ func (c *chainTrial) end() {
 
 // TestSnapshotChains takes each way to lay and to merge an overlay once.
 func TestSnapshotChains(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	newChainTrial(t, "local", 1).takeEachWay()
 }

@@ -34,7 +34,7 @@ instance "deaf" {
 
 // TestStates takes a guest that counts through the states, then reboots it and locks it.
 func TestStates(t *testing.T) {
-	tier.Of(t, tier.CI)
+	tier.Of(t, tier.All)
 	t.Parallel()
 	const vm, deaf = "instance.vm", "instance.deaf"
 	f := newCounterFleet(t, 2, listening)

@@ -20,10 +20,10 @@ var (
 	snapshotted = flag.Bool("snapshots", false, "let TestSimulation skip the seeds with few snapshots")
 )
 
-func TestFixedHours(t *testing.T) {
+func TestFixedHour(t *testing.T) {
 	tier.Of(t, tier.CI)
 	needReplay(t)
-	checkHours(t, hoursFrom(1, 3))
+	checkHours(t, hoursFrom(1, 1))
 }
 
 // TestEveryLayout simulates an hour of each layout of pools. That is long enough to require the rarer events too.

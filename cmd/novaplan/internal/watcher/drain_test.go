@@ -158,10 +158,10 @@ func (b *harness) checkConverged(drained map[string]bool) {
 
 // Drains are repeatedly requested and withdrawn at random points of their migrations. The fleet must always converge.
 func TestDrainsAreChangedAtAnyMoment(t *testing.T) {
-	tier.Of(t, tier.Quick, tier.CI)
+	tier.Of(t, tier.Quick, tier.All)
 	t.Parallel()
 	rounds := 16
-	if tier.Samples(t, tier.CI) {
+	if tier.Samples(t, tier.All) {
 		rounds = 4
 	}
 	for seed := range uint64(rounds) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"slices"
 	"testing"
 )
 
@@ -25,9 +26,9 @@ func TestFirstTierHasFewBinaries(t *testing.T) {
 		t.Errorf("make test builds %d test binaries, and the limit is %d: add a folder that seldom changes to "+
 			"leftToCI in derive.go; `make test LIST=1` lists the packages", len(binaries), maxFirstTierBinaries)
 	}
-	for _, dir := range leftToCI {
+	for _, dir := range slices.Concat(leftToCI, leftToAllUnderRace) {
 		if _, err := os.Stat(dir); err != nil {
-			t.Errorf("leftToCI is out of date: %v", err)
+			t.Errorf("a list of folders is out of date: %v", err)
 		}
 	}
 }

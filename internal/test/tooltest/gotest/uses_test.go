@@ -99,3 +99,15 @@ func TestRaceDetectorSamplesLargePackagesInCI(t *testing.T) {
 		t.Errorf("of %d tests in real time, CI takes %d", 2*maxRaced, n)
 	}
 }
+
+func TestFirstTierSamplesVeryLargePackages(t *testing.T) {
+	large := header
+	for i := range 2 * maxInTest {
+		large += fmt.Sprintf("func TestVirtual%d(t *testing.T) {}\n", i)
+	}
+	enterSample(t, map[string]string{"a_test.go": large})
+	sample, rest := len(selectedTests(t, "-part unit test")), len(selectedTests(t, "-part unit -from ci ci"))
+	if sample == 0 || sample > maxInTest || sample+rest != 2*maxInTest {
+		t.Errorf("of %d tests, make test takes %d and CI adds %d", 2*maxInTest, sample, rest)
+	}
+}
